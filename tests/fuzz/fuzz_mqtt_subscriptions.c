@@ -32,7 +32,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
             if (mqtt_subscriptions_take_ack(&all, &packet) == ERR_INVALID)
                 break;
         } else if (packet.type == MQTT_PINGRESP) {
-            if (mqtt_subscriptions_take_pong(&all) != ERR_OK)
+            if (mqtt_subscriptions_take_pong(&all, 0) != ERR_OK)
                 break;
         } else if (packet.type != MQTT_PUBLISH) {
             mqtt_subscriptions_replan(&all);

@@ -65,6 +65,8 @@ struct broker {
     uint64_t deadline_ms;    /* Of CONNECTING or HANDSHAKE. */
     uint32_t ping_every_ms;
     uint64_t ping_ms;      /* When the next PINGREQ is due. */
+    uint32_t pings;        /* Those that await their responses. */
+    uint64_t pinged_at;    /* inbox.finished when the first of those was sent. */
     uint64_t logged_ms;    /* When status.problem was last logged. */
     uint64_t published_ms; /* When `status` was last published; 0: never. */
     struct mqtt_retry_rebirth rebirth;
@@ -364,6 +366,15 @@ static enum err take_ack(struct broker *broker, const struct mqtt_packet *packet
     return ERR_OK;
 }
 
+static void take_pong(struct broker *broker)
+{
+    uint64_t in_flight = broker->session.inbox.end - broker->pinged_at;
+
+    broker->pings -= broker->pings > 0;
+    if (mqtt_subscriptions_take_pong(&broker->subscriptions, in_flight) != ERR_OK)
+        mqtt_session_end(&broker->session, MQTT_SUCCESS, err_detail());
+}
+
 static bool wants(struct mqtt_session *session, const struct mqtt_publish *publish)
 {
     struct broker *broker = broker_of(session);
@@ -400,6 +411,7 @@ static void accepted(struct broker *broker, const struct mqtt_connack *connack)
     broker->ping_every_ms =
         keep_alive_s > 0 && keep_alive_s * 500 < PING_MS ? keep_alive_s * 500 : PING_MS;
     broker->ping_ms = now_ms + broker->ping_every_ms;
+    broker->pinged_at = broker->pings = 0;
     log_info("mqtt: broker %s: connected to %s with MQTT %s, and %s", broker->options.name,
              broker->options.url, broker->retry.version == MQTT_V5 ? "5" : "3.1.1",
              connack->session_present ? "resumed the session" : "began a new session");
@@ -461,8 +473,7 @@ static enum err take_packet(struct mqtt_session *session, const struct mqtt_pack
     case MQTT_UNSUBACK:
         return take_ack(broker, packet);
     case MQTT_PINGRESP:
-        if (mqtt_subscriptions_take_pong(&broker->subscriptions) != ERR_OK)
-            mqtt_session_end(session, MQTT_SUCCESS, err_detail());
+        take_pong(broker);
         return ERR_OK;
     case MQTT_DISCONNECT:
         return take_disconnect(broker, packet);
@@ -582,6 +593,8 @@ static void keep_alive(struct broker *broker, uint64_t now_ms)
     broker->heard_ms = session->heard_ms;
     if (now_ms >= broker->ping_ms) {
         mqtt_packet_put_empty(mqtt_session_out(session), MQTT_PINGREQ);
+        if (broker->pings++ == 0)
+            broker->pinged_at = session->inbox.finished;
         broker->ping_ms = now_ms + broker->ping_every_ms;
     }
     step_subscriptions(broker, now_ms);
@@ -736,6 +749,7 @@ static bool follow_topics(struct broker *broker, const struct options_broker *op
     if (!options_mqtt_same_broker(&broker->options, options)) {
         memcpy(&broker->options, options, sizeof *options);
         mqtt_subscriptions_replan(&broker->subscriptions);
+        broker->ping_ms = 0;
     }
     return true;
 }

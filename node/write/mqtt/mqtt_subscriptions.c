@@ -192,11 +192,18 @@ void mqtt_subscriptions_replan(struct mqtt_subscriptions *all)
 {
     forget_refusals(all);
     all->link.is_stuck = false;
+    all->link.pace = MQTT_PACE_UNKNOWN;
     all->link.stray[0] = '\0';
     all->link.pairs = 0;
 }
 
 /* ---- Requests ------------------------------------------------------------------------------ */
+
+static bool may_remove(const struct mqtt_subscriptions_link *link)
+{
+    return link->version == MQTT_V5 ||
+           (link->now_ms >= link->resent_ms && link->pace == MQTT_PACE_KEPT);
+}
 
 static void put_request(const struct mqtt_subscriptions *all, uint32_t id, const char *filter,
                         struct bytes *out)
@@ -221,7 +228,7 @@ static void subscribe(struct mqtt_subscriptions *all, uint32_t at, struct bytes 
     struct mqtt_subscription *one = &all->link.of[at];
     bool replaces = overlaps(all, at, is_obsolete);
 
-    if (replaces && all->link.now_ms < all->link.resent_ms)
+    if (replaces && !may_remove(&all->link))
         return;
     /* A filter that may exist is not tried, since that would end its subscription. */
     one->is_tried = replaces && one->state == MQTT_SUBSCRIPTION_ABSENT;
@@ -265,14 +272,14 @@ void mqtt_subscriptions_step(struct mqtt_subscriptions *all, uint64_t now_ms, st
         forget_refusals(all);
     if (link->needs_plan)
         make_plan(all);
-    if (link->may_have_revived && now_ms >= link->resent_ms)
+    if (link->may_have_revived && may_remove(link))
         unsubscribe_revived(all, out);
     for (uint32_t i = 0; i < all->held.filters.count; i++) {
         link->of[i].is_tried = link->of[i].is_swapped = false;
         if (is_missing(&link->of[i]) && !link->of[i].is_refused && !all->awaits_save)
             subscribe(all, i, out);
     }
-    for (uint32_t i = 0; i < all->held.filters.count && now_ms >= link->resent_ms; i++) {
+    for (uint32_t i = 0; i < all->held.filters.count && may_remove(link); i++) {
         if (is_obsolete(&link->of[i]) && !link->is_stuck && !overlaps(all, i, is_doubtful))
             unsubscribe(all, i, out);
     }
@@ -344,10 +351,11 @@ enum err mqtt_subscriptions_take_ack(struct mqtt_subscriptions *all,
 }
 
 /* A response may wait behind any number of messages, so only later responses prove it lost. */
-enum err mqtt_subscriptions_take_pong(struct mqtt_subscriptions *all)
+enum err mqtt_subscriptions_take_pong(struct mqtt_subscriptions *all, uint64_t in_flight)
 {
     struct mqtt_subscriptions_link *link = &all->link;
 
+    link->pace = in_flight < MQTT_SUBSCRIPTIONS_IN_FLIGHT_MAX ? MQTT_PACE_KEPT : MQTT_PACE_BEHIND;
     if (link->requests == 0)
         return ERR_OK;
     if (link->overtaken_ms == 0)
@@ -375,6 +383,15 @@ bool mqtt_subscriptions_are_deferred(const struct mqtt_subscriptions *all)
            all->link.requests == 0 && all->link.retry_ms == 0;
 }
 
+static bool awaits_pace(const struct mqtt_subscriptions *all)
+{
+    bool has_obsolete = false;
+
+    for (uint32_t i = 0; i < all->held.filters.count; i++)
+        has_obsolete |= is_obsolete(&all->link.of[i]);
+    return has_obsolete && all->link.pace == MQTT_PACE_BEHIND && !may_remove(&all->link);
+}
+
 void mqtt_subscriptions_warning(const struct mqtt_subscriptions *all,
                                 char ret_text[FLOW_TEXT_MAX + 1])
 {
@@ -388,6 +405,10 @@ void mqtt_subscriptions_warning(const struct mqtt_subscriptions *all,
     else if (link->is_stuck)
         flow_set_text(ret_text, "the broker refuses to end the subscription to a removed topic, so "
                                 "messages can be stored twice; allow the site to unsubscribe");
+    else if (awaits_pace(all))
+        flow_set_text(ret_text, "the change of topics waits until the site has caught up, because "
+                                "the broker may discard what it has queued for the old ones; if "
+                                "that lasts, check the link or lower the rate of messages");
     else if (link->overlap[0] != '\0')
         flow_set_text(ret_text, "%s", link->overlap);
     else if (link->stray[0] != '\0')

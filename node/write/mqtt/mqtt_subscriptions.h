@@ -16,7 +16,8 @@
  *             An obsolete filter stays until the broker permits the topics that overlap it.
  *             Positions in `held.filters` change only while no request is in flight.
  * BACKLOG     Nothing marks the end of a broker's queue. So a message is wanted whenever it
- *             arrives, if it matches any topic that this session has had.
+ *             arrives, if it matches any topic that this session has had. NATS discards a filter's
+ *             queue with the filter, so with MQTT 3.1.1, none is removed while the site is behind.
  * COPIES      mqtt_copies.h drops those that arise between the two requests of a pair.
  * CRASHES     A broker that crashes may bring back removed filters, so each resumed connection
  *             unsubscribes from the earlier topics again.
@@ -35,6 +36,8 @@ enum {
     /* NATS, which has only MQTT 3.1.1, resends what an earlier connection did not acknowledge
      * after its `ack_wait` of 30 s, and only if the subscription still exists. */
     MQTT_SUBSCRIPTIONS_RESEND_MS = 33000,
+    /* A broker queues messages only while its window is full. That of NATS has twice this many. */
+    MQTT_SUBSCRIPTIONS_IN_FLIGHT_MAX = 512,
     /* A request counts as lost once the broker has responded to later pings for this long. */
     MQTT_SUBSCRIPTIONS_RESPONSE_MS = 10000,
     /* So many messages that come exactly twice suggest a filter that the site does not know. */
@@ -80,6 +83,8 @@ struct mqtt_subscriptions {
         bool needs_plan;   /* `is_needed` may be out of date. */
         bool may_have_revived, has_shrunk;
         bool has_qos_0;
+        /* Whether the site keeps up with the broker, by the last ping since a change. */
+        enum { MQTT_PACE_UNKNOWN, MQTT_PACE_KEPT, MQTT_PACE_BEHIND } pace;
         bool is_stuck;   /* The broker has refused an UNSUBSCRIBE. */
         bool is_doubted; /* `may_have_doubled` has been set. */
         int64_t pairs;   /* The messages that have come exactly twice. */
@@ -95,7 +100,7 @@ struct mqtt_subscriptions {
 void mqtt_subscriptions_begin(struct mqtt_subscriptions *all, enum mqtt_version version,
                               bool session_present, uint64_t now_ms);
 
-/** The topics of `options` have changed. */
+/** The topics of `options` have changed. The caller should send a PINGREQ soon. */
 void mqtt_subscriptions_replan(struct mqtt_subscriptions *all);
 
 /** Send what is due. Call this every 100 ms, and after each acknowledgment. */
@@ -106,8 +111,14 @@ void mqtt_subscriptions_step(struct mqtt_subscriptions *all, uint64_t now_ms, st
 MUST_CHECK enum err mqtt_subscriptions_take_ack(struct mqtt_subscriptions *all,
                                                 const struct mqtt_packet *packet);
 
-/** Take a PINGRESP. ERR_TIMEOUT: the broker ignores a request, so the caller must reconnect. */
-MUST_CHECK enum err mqtt_subscriptions_take_pong(struct mqtt_subscriptions *all);
+/**
+ * Take a PINGRESP.
+ *
+ * in_flight  The messages so far that had not been acknowledged when the PINGREQ was sent.
+ * Errors     ERR_TIMEOUT: the broker ignores a request, so the caller must reconnect.
+ */
+MUST_CHECK enum err mqtt_subscriptions_take_pong(struct mqtt_subscriptions *all,
+                                                 uint64_t in_flight);
 
 /** Whether a message matches one of the present or earlier topics, and is not a copy. */
 bool mqtt_subscriptions_wants(struct mqtt_subscriptions *all, const struct mqtt_publish *publish);

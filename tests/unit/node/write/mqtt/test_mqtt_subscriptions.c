@@ -141,11 +141,27 @@ Test(mqtt_subscriptions, a_copy_may_precede_the_suback_of_nats_and_is_not_awaite
     cr_assert_str_eq(step_and_save(), "", "NATS may have something to resend");
     cr_assert(mqtt_subscriptions_are_deferred(&all));
     now_ms += MQTT_SUBSCRIPTIONS_RESEND_MS;
+    cr_assert_eq(mqtt_subscriptions_take_pong(&all, 0), ERR_OK);
     cr_assert_str_eq(step(), "+# -# ");
     cr_assert(wants("a") && !wants("a") && wants("a") && wants("b") && wants("b"));
     cr_assert(strcmp(grant(), "+# -a ") == 0 && strcmp(grant(), "") == 0);
     now_ms += MQTT_COPIES_LATE_MS;
     cr_assert(strcmp(step(), "") == 0 && wants("a"));
+}
+
+Test(mqtt_subscriptions, no_filter_of_nats_is_removed_while_the_site_is_behind)
+{
+    version = MQTT_V311;
+    set_topics("a", NULL);
+    mqtt_subscriptions_begin(&all, version, false, now_ms);
+    cr_assert(strcmp(step_and_save(), "+a ") == 0 && strcmp(grant(), "") == 0);
+    cr_assert_eq(mqtt_subscriptions_take_pong(&all, 0), ERR_OK);
+    set_topics("#", NULL);
+    cr_assert(strcmp(step_and_save(), "") == 0 && strcmp(step(), "") == 0, "that ping is too old");
+    cr_assert_eq(mqtt_subscriptions_take_pong(&all, MQTT_SUBSCRIPTIONS_IN_FLIGHT_MAX), ERR_OK);
+    cr_assert(strcmp(step(), "") == 0 && strstr(warning(), "waits until the site has caught up"));
+    cr_assert_eq(mqtt_subscriptions_take_pong(&all, MQTT_SUBSCRIPTIONS_IN_FLIGHT_MAX - 1), ERR_OK);
+    cr_assert(strcmp(step(), "+# -# ") == 0 && strcmp(warning(), "") == 0);
 }
 
 Test(mqtt_subscriptions, a_filter_that_may_exist_is_never_unsubscribed_for_a_trial)
@@ -242,10 +258,10 @@ Test(mqtt_subscriptions, a_request_is_lost_once_later_pings_keep_getting_respons
     resume("a", "a");
     cr_assert_str_eq(step(), "+a ");
     now_ms += 10 * MQTT_SUBSCRIPTIONS_RESPONSE_MS; /* The site has not been reading. */
-    cr_assert(strcmp(step(), "") == 0 && mqtt_subscriptions_take_pong(&all) == ERR_OK);
+    cr_assert(strcmp(step(), "") == 0 && mqtt_subscriptions_take_pong(&all, 0) == ERR_OK);
     now_ms += MQTT_SUBSCRIPTIONS_RESPONSE_MS;
-    cr_assert(strcmp(step(), "") == 0 && mqtt_subscriptions_take_pong(&all) == ERR_TIMEOUT);
-    cr_assert(strcmp(grant(), "") == 0 && mqtt_subscriptions_take_pong(&all) == ERR_OK);
+    cr_assert(strcmp(step(), "") == 0 && mqtt_subscriptions_take_pong(&all, 0) == ERR_TIMEOUT);
+    cr_assert(strcmp(grant(), "") == 0 && mqtt_subscriptions_take_pong(&all, 0) == ERR_OK);
 }
 
 Test(mqtt_subscriptions, a_full_record_forgets_its_oldest_filter)
