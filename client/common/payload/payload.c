@@ -273,9 +273,7 @@ static enum err decode(struct payload *payload)
  * rejected. */
 static bool is_ignored(const struct payload_mapping *rule, struct slice topic)
 {
-    return rule->ignore ||
-           (rule->format == PAYLOAD_EDGEX && slice_starts_with(topic, "edgex/") &&
-            !slice_starts_with(topic, "edgex/events")) ||
+    return rule->ignore || (rule->format == PAYLOAD_EDGEX && payload_rule_is_edgex_bus(topic)) ||
            (rule->format == PAYLOAD_SPARKPLUG && sparkplug_topic(topic).kind == SPARKPLUG_CONTROL);
 }
 

@@ -109,7 +109,8 @@ bool payload_override_hides(const struct payload_mapping *rules, uint32_t at,
     const struct payload_mapping *rule = &rules[at];
     const char *own = rule->rule.topic, *other = built_in->rule.topic;
 
-    if (rule->refined != NULL || (rule->ignore && built_in->ignore) ||
+    if (rule->refined != NULL ||
+        (built_in->ignore && (rule->ignore || built_in->format == PAYLOAD_EDGEX)) ||
         (rule->format != PAYLOAD_AUTO && rule->format == built_in->format))
         return false;
     for (uint32_t i = 0; i < at; i++) {

@@ -12,7 +12,7 @@
 
 #define SHELLY_SUFFIX "/events/rpc"
 
-enum { SHELLY = 6 };
+enum { SHELLY = 6, EDGEX_BUS = 11 };
 
 static const struct payload_item shelly[] = {FIELD("params")};
 static const struct payload_item chirpstack[] = {FIELD("object"), FIELD("fCnt"),
@@ -44,8 +44,8 @@ static const struct payload_mapping built_in[] = {
     [9] = {RULE(9, "edgex", "edgex/events/#"), .format = PAYLOAD_EDGEX, .omits_topic = true},
     [10] = {RULE(10, "sparkplug", "spBv1.0/#"), .format = PAYLOAD_SPARKPLUG, .omits_topic = true},
     /* The status shows the numbers, so a new rule takes the next one, whatever its position. */
-    [11] = {RULE(12, "edgex bus", "edgex/#"), .format = PAYLOAD_EDGEX, .omits_topic = true,
-            .ignore = true},
+    [EDGEX_BUS] = {RULE(12, "edgex bus", "edgex/#"), .format = PAYLOAD_EDGEX, .omits_topic = true,
+                   .ignore = true},
     [12] = {RULE(11, "default", "#")},
 };
 static_assert(COUNT(built_in) == PAYLOAD_RULE_BUILT_IN + 1, "the default rule is the last");
@@ -123,6 +123,18 @@ static bool is_shelly(struct slice topic, struct slice bytes)
            memmem(bytes.data, bytes.size, "\"Notify", 7) != NULL;
 }
 
+bool payload_rule_is_edgex_bus(struct slice topic)
+{
+    return slice_starts_with(topic, "edgex/") && !slice_starts_with(topic, "edgex/events");
+}
+
+/* EdgeX's bus carries passwords, so a rule for all topics does not store it. */
+static bool yields_to_edgex_bus(const struct payload_mapping *own, struct slice topic)
+{
+    return is_wildcard(own->rule.topic[0]) && !own->ignore && own->format != PAYLOAD_EDGEX &&
+           payload_rule_is_edgex_bus(topic);
+}
+
 const struct payload_mapping *payload_rule_match(const struct payload_mapping *rules,
                                                  uint32_t count, struct slice topic,
                                                  struct slice bytes)
@@ -133,7 +145,7 @@ const struct payload_mapping *payload_rule_match(const struct payload_mapping *r
         return &built_in[PAYLOAD_RULE_BUILT_IN];
     own = find(rules, count, topic);
     if (own != NULL && own->refined == NULL)
-        return own;
+        return yields_to_edgex_bus(own, topic) ? &built_in[EDGEX_BUS] : own;
     found = find(built_in, PAYLOAD_RULE_BUILT_IN, topic);
     if (found == NULL && is_shelly(topic, bytes))
         found = &built_in[SHELLY];

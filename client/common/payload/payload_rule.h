@@ -96,6 +96,8 @@ static inline bool payload_rule_has_records(const struct payload_mapping *rule)
 const struct payload_mapping *payload_rule_match(const struct payload_mapping *rules,
                                                  uint32_t count, struct slice topic,
                                                  struct slice bytes);
+/** Whether a topic is on EdgeX's bus, but not among those for events. */
+bool payload_rule_is_edgex_bus(struct slice topic);
 /** Whether two messages on this topic can match different rules. */
 bool payload_rule_needs_payload(struct slice topic);
 /** The built-in rule at this index; the default rule is the last. NULL: there is none. */

@@ -140,9 +140,9 @@ Test(payload_edgex, a_rule_takes_tags_from_the_reading_or_the_event)
 
 Test(payload_edgex, the_rest_of_the_bus_is_ignored_unless_a_rule_names_it)
 {
-    static const char *const rules[] = {"[]", "[{topic: '#', database: d}]",
-                                        "[{topic: 'edgex/#', database: d}]",
-                                        "[{topic: 'edgex/#', format: edgex}]"};
+    static const char *const rules[] = {
+        "[]", "[{topic: '#', database: d}]", "[{topic: '#', table: t}]",
+        "[{topic: 'edgex/#', database: d}]", "[{topic: 'edgex/#', format: edgex}]"};
 
     for (size_t i = 0; i < sizeof rules / sizeof *rules; i++) {
         use_rules(rules[i]);

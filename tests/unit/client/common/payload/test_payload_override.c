@@ -68,10 +68,9 @@ Test(payload_override, only_accidental_hiding_deserves_a_warning)
 {
     expect_hidden("[{topic: '#', zone: UTC}]", "");
     expect_hidden("[{topic: 'plant/#', table: t}]", "");
-    expect_hidden(
-        "[{topic: '{a}/{b}/{_field}', table: t}]",
-        "tasmota commands;tasmota discovery;zigbee2mqtt bridge;shelly;edgex;sparkplug;edgex bus;");
-    expect_hidden("[{topic: '+', table: t}]", "tasmota commands;sparkplug;edgex bus;");
+    expect_hidden("[{topic: '{a}/{b}/{_field}', table: t}]",
+                  "tasmota commands;tasmota discovery;zigbee2mqtt bridge;shelly;edgex;sparkplug;");
+    expect_hidden("[{topic: '+', table: t}]", "tasmota commands;sparkplug;");
     expect_hidden("[{topic: 'zigbee2mqtt/#', table: t}]", "zigbee2mqtt bridge;");
     expect_hidden("[{topic: 'zigbee2mqtt/#', ignore: true}]", "");
     expect_hidden("[{topic: 'zigbee2mqtt/bridge/#', ignore: true}, "
