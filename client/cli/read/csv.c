@@ -284,12 +284,24 @@ static enum err read_annotation(struct csv *csv, struct slice record)
     return csv_cells_split(cells, record, csv->separator);
 }
 
+static enum err split_titles(struct csv *csv, struct slice record)
+{
+    if (!csv->layout.has_row_names)
+        return csv_cells_split(&csv->header.titles, record, csv->separator);
+    bytes_clear(&csv->buffer);
+    bytes_put(&csv->buffer, &csv->separator, 1);
+    bytes_put(&csv->buffer, record.data, record.size);
+    if (csv->buffer.failed)
+        return err_set(ERR_NO_MEMORY, "a header of %zu bytes", record.size);
+    return csv_cells_split(&csv->header.titles, bytes_text(&csv->buffer), csv->separator);
+}
+
 /* `layout` is NULL for a header that was recognized by its titles. */
 static enum err read_header(struct csv *csv, struct draft *draft, struct slice record, bool by_cr,
                             const struct csv_layout *layout)
 {
     struct csv_header *header = &csv->header;
-    enum err err = csv_cells_split(&header->titles, record, csv->separator);
+    enum err err = split_titles(csv, record);
 
     if (csv->above > 0)
         draft_note(draft, DRAFT_ABOVE, "this line is the header; skipped \"%s\"%s above it",

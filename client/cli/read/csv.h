@@ -36,7 +36,7 @@ struct csv {
     uint32_t undivided; /* Those of them that have no separator. */
     struct quote first; /* The first of them. */
     struct csv_cells cells;
-    struct bytes buffer; /* Owned: the tags of a list, without their escapes. */
+    struct bytes buffer; /* Owned: the tags of a list without their escapes, or a header. */
     struct csv_header header;
     struct csv_layout layout; /* Set by the caller. */
 };

@@ -174,6 +174,23 @@ static bool check_titles(const struct search *search, size_t header, struct csv_
     return false;
 }
 
+/* R begins each row with its name, and gives that column no title. All rows then have one more cell
+ * than the header, and their times are one column further than its title says. */
+static bool has_row_names(const struct search *search, size_t header)
+{
+    uint32_t at, count, rows = 0;
+
+    if (!split(search, header))
+        return false;
+    at = csv_header_find_time(search->draft, search->cells);
+    count = search->cells->count;
+    for (; rows < SAMPLE_MAX && split(search, header + 1 + rows); rows++)
+        if (search->cells->count != count + 1 || kind_at(search, at + 1) < DRAFT_TIME_CLOCK ||
+            kind_at(search, at + 1) <= kind_at(search, at))
+            return false;
+    return rows > 0;
+}
+
 static bool find_by_titles(struct search *search, struct csv_layout *layout)
 {
     /* A number in --time may be a title as well, but would also match the values of rows. */
@@ -187,8 +204,12 @@ static bool find_by_titles(struct search *search, struct csv_layout *layout)
             return true;
         search->separator = csv_header_separator(search->draft, text, search->cells);
         search->has_titles = search->separator != 0;
-        if (search->has_titles)
-            return check_titles(search, i, layout);
+        if (!search->has_titles)
+            continue;
+        if (check_titles(search, i, layout))
+            return true;
+        layout->has_row_names = has_row_names(search, i);
+        return layout->has_row_names;
     }
     return false;
 }

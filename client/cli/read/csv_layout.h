@@ -34,8 +34,9 @@ struct csv_layout {
     bool is_bare;   /* There is no header. */
     char separator; /* The rest is valid if `line` is not 0. */
     uint32_t time_at, date_at;
-    uint32_t width; /* The cells of the first row, up to the last one with a value. */
-    bool is_guess;  /* Neither a title nor --time names the time column. */
+    uint32_t width;     /* The cells of the first row, up to the last one with a value. */
+    bool is_guess;      /* Neither a title nor --time names the time column. */
+    bool has_row_names; /* The header lacks a title for the first column. This needs no `line`. */
 };
 
 /** Whether a line has only separators, quotes and white space. */

@@ -618,6 +618,8 @@ static enum err read_value(struct draft *draft, uint32_t at)
                        quote(text).text);
     if (field->type == FIELD_STRING)
         slot->is_read = slot->spills > 0 && own_type(text, slot->form, mark) == FIELD_STRING;
+    else if (field->type == FIELD_BOOL && !slot->is_stated && cell_look(text) >= CELL_WHOLE)
+        slot->is_read = false; /* It may be a reading that happens to be 0 or 1. */
     else
         slot->is_read = cell_read(text, field->type, mark, &field->bits);
     if (!slot->is_read)

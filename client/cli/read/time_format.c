@@ -22,7 +22,7 @@ struct parts {
 
 enum err time_format_check(const char *format)
 {
-    bool seen[128] = {0};
+    bool seen[128] = {0}, has_day, needs_day;
 
     for (const char *at = format; (at = strchr(at, '%')) != NULL; at += 2) {
         if (at[1] == '\0' || strchr(NUMBERS "bpfz*%", at[1]) == NULL)
@@ -30,8 +30,11 @@ enum err time_format_check(const char *format)
                                         "%%p, %%M, %%S, %%f, %%z, %%* and %%%%");
         seen[(unsigned char)at[1]] = true;
     }
-    if (!(seen['Y'] || seen['y']) || !(seen['j'] || (seen['d'] && (seen['m'] || seen['b']))))
-        return err_set(ERR_INVALID, "expected a year, a month and a day, as in '%%Y%%m%%d%%H'");
+    has_day = seen['j'] || (seen['d'] && (seen['m'] || seen['b']));
+    needs_day = seen['d'] || seen['H'] || seen['I'] || seen['M'] || seen['S'] || seen['f'];
+    if (!(seen['Y'] || seen['y']) || (needs_day && !has_day))
+        return err_set(ERR_INVALID, "expected a year, a month and a day, as in '%%Y%%m%%d%%H', or "
+                                    "only a year and a month, or only a year");
     if (seen['I'] != seen['p'])
         return err_set(ERR_INVALID, "%%I and %%p require each other");
     return ERR_OK;
@@ -143,8 +146,11 @@ static size_t write_parts(const struct parts *parts, char *out, size_t capacity)
 enum err time_format_read(const char *format, struct slice text, const int32_t *east_s,
                           struct calendar_time *ret_time)
 {
-    struct parts parts = {
-        .month = {"", 0}, .fraction = {"", 0}, .half = {"", 0}, .offset = {"", 0}};
+    struct parts parts = {.numbers = {[MONTH] = 1, [DAY] = 1},
+                          .month = {"", 0},
+                          .fraction = {"", 0},
+                          .half = {"", 0},
+                          .offset = {"", 0}};
     char copy[TEXT_MAX] = "", plain[3 * TEXT_MAX];
     enum err err = ERR_NOT_FOUND;
 

@@ -7,7 +7,9 @@
  *     %*        anything, up to the pattern's next character or the end        %%   a %
  *
  * A space matches any number of spaces. A number may lack its leading zeros, unless it touches
- * another one. Unlike strptime(), this has fractions, and does not depend on the locale.
+ * another one. A month or a year without a day means its first day.
+ *
+ * Unlike strptime(), this has fractions, and does not depend on the locale.
  *
  * Thread    Any.
  */
@@ -18,7 +20,7 @@
 
 enum { TIME_FORMAT_SIZE = 48 };
 
-/** Errors: ERR_INVALID if the pattern has an unknown directive, or does not give a whole date. */
+/** Errors: ERR_INVALID if the pattern has an unknown directive, or skips a part of the date. */
 MUST_CHECK enum err time_format_check(const char *format);
 
 /** As calendar_read_local(), by a pattern that has passed the check. Errors: ERR_INVALID. */

@@ -112,7 +112,7 @@ enum field_type vote_type(const struct vote *vote)
 
     if (vote_has_identifiers(vote))
         return FIELD_STRING;
-    if (numbers > 0 && numbers >= against && numbers >= vote->booleans)
+    if (numbers > 0 && numbers >= against && (vote->has_digits || numbers >= vote->booleans))
         return vote->floats > 0 ? FIELD_FLOAT : FIELD_INT;
     if (vote->booleans > 0 && vote->booleans >= against)
         return FIELD_BOOL;

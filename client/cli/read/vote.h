@@ -6,7 +6,7 @@
  * names have many. The first of these rules that applies decides:
  *
  *   1. Identifiers are strings: all numbers and codes have one width, none has a decimal separator,
- *      and one is written like 0316 or 1E5A (field_fit.h).
+ *      and one is written like 0316, 1E5A or 24E001 (field_fit.h).
  *   2. Numbers, and then booleans, win unless more texts vote against them. *Words* do not vote if
  *      they are few. *Codes* always do. A code is a text that begins with a digit, such as 1.2.3.
  *      Among whole numbers, so is one such as A12.
@@ -17,7 +17,7 @@
  * because one name is 42.
  *
  * Missing values and quoted numbers do not vote. NaN and Inf are numbers, but too weak to silence
- * words, since pandas writes NaN for a missing text too.
+ * words or to beat more booleans, since pandas writes NaN for any missing value.
  *
  * Thread    The caller's.
  */

@@ -124,15 +124,18 @@ bool field_fit_decimal(const struct decimal *decimal, enum field_type type, uint
 
 bool field_fit_is_identifier(struct slice text)
 {
-    struct decimal decimal;
+    bool has_letter = false;
 
     if (text.size < IDENTIFIER_SIZE_MIN || text.data[0] < '0' || text.data[0] > '9')
         return false;
     for (size_t i = 1; i < text.size; i++) {
         char letter = (char)(text.data[i] | 0x20);
 
-        if ((text.data[i] < '0' || text.data[i] > '9') && (letter < 'a' || letter > 'f'))
+        if (text.data[i] >= '0' && text.data[i] <= '9')
+            continue;
+        if (letter < 'a' || letter > 'f')
             return false;
+        has_letter = true;
     }
-    return text.data[0] == '0' || !field_fit_read(text, &decimal);
+    return text.data[0] == '0' || has_letter;
 }

@@ -56,7 +56,8 @@ bool field_fit_read(struct slice text, struct decimal *ret_decimal);
 bool field_fit_decimal(const struct decimal *decimal, enum field_type type, uint64_t *ret_bits);
 
 /** Whether a text is written like an identifier, and not like an amount: it has at least four
- * hexadecimal digits, and begins either with 0, as 0316, or with a digit but is no number, as 1E5A.
+ * hexadecimal digits, and either begins with 0, as 0316, or begins with a digit and has a letter,
+ * as 1E5A. That includes 24E001, since programs write a power of ten with a sign or a point.
  * Shorter texts, such as the hour 08 or the bearing 090, are amounts. */
 bool field_fit_is_identifier(struct slice text);
 

@@ -33,7 +33,7 @@ bool payload_type_unquote(struct line_field *field)
     /* A bare payload is not read as JSON, so it still has its quotes. */
     if (text.size > 2 && text.data[0] == '"' && text.data[text.size - 1] == '"')
         text = (struct slice){text.data + 1, text.size - 2};
-    if (!field_fit_read(text, &decimal) || field_fit_is_identifier(field_fit_trim(text)) ||
+    if (!field_fit_read(text, &decimal) ||
         !json_tree_word((struct slice){decimal.text, (size_t)(decimal.end - decimal.text)},
                         &node) ||
         node.kind != JSON_KIND_SCALAR)

@@ -22,7 +22,7 @@
 #include "client/common/payload/payload.h"
 
 /** Make a string the number that it would be without quotes. Returns false, and changes nothing, if
- * it is no number, is an identifier (field_fit.h), or is whole and exceeds 64 bits. */
+ * it is no number, or is whole and exceeds 64 bits. */
 bool payload_type_unquote(struct line_field *field);
 
 enum payload_type_match {

@@ -250,6 +250,27 @@ Test(intake, takes_csv_as_spreadsheets_save_it)
     check(examples, sizeof examples / sizeof *examples);
 }
 
+Test(intake, keeps_numbers_apart_from_booleans_and_skips_row_names)
+{
+    static const struct example examples[] = {
+        {{.table = "t"},
+         "time,v\n2026-01-31,true\n2026-01-31 00:01,false\n2026-01-31 00:02,0\n",
+         "t v_boolean=true 0\nt v_boolean=false 60\nt v=0 120\n",
+         "such values are kept in \"v_boolean\""},
+        {{.table = "t"},
+         "time,v\n2026-01-31,true\n\ftime,v\n2026-01-31 00:01,1\n",
+         "t v=true 0\nt v_float=1 60\n",
+         "\"1\" is not a valid boolean"},
+        {{.table = "t"},
+         "\"v\",\"date\"\n\"1\",7,\"2026-01-31\"\n\"2\",8,\"2026-01-31 00:01\"\n",
+         "t v=7 0\nt v=8 60\n",
+         ""},
+        {{.table = "t"}, "time,on:boolean\n2026-01-31,1\n", "t on=true 0\n", ""},
+    };
+
+    check(examples, sizeof examples / sizeof *examples);
+}
+
 Test(intake, guesses_nothing_in_silence)
 {
     static const struct example examples[] = {

@@ -16,6 +16,10 @@ Test(time_format, reads_each_directive)
         {"%d%b%Y %I.%M.%S,%f %p", "31JAN2026 12.00.01,25 am", 1250},
         {"%Y %j %H%M%z", "2026 31 0100+01:00", 0},
         {"%*;%Y-%m-%d%%/%*", "Sa;2026-01-31%/anything", 0},
+        {"%Y-%m", "2026-02", 86400000},
+        {"%b %y", "Feb 26", 86400000},
+        {"%Y", "2027", INT64_C(335) * 86400000},
+        {"%Y-%m", "2026-13", -1},
         {"%Y%m%d%H", "202601311", -1},
         {"%Y%m%d", "2026013100", -1},
         {"%Y%m%d", "20260230", -1},
@@ -40,7 +44,8 @@ Test(time_format, reads_each_directive)
 
 Test(time_format, refuses_a_pattern_that_gives_no_definite_time)
 {
-    static const char *const formats[] = {"", "%H:%M", "%Y%m", "%Y%m%d%", "%Y%m%d%Q", "%Y%m%d %I"};
+    static const char *const formats[] = {"",        "%H:%M",    "%Y%d",     "%Y%m %H",
+                                          "%Y%m%d%", "%Y%m%d%Q", "%Y%m%d %I"};
 
     for (size_t i = 0; i < sizeof formats / sizeof *formats; i++)
         cr_expect_eq(time_format_check(formats[i]), ERR_INVALID, "%s", formats[i]);

@@ -107,8 +107,9 @@ Test(field_fit, a_text_fits_the_types_that_hold_its_number)
 
 Test(field_fit, identifiers_are_told_from_amounts)
 {
-    static const char *const identifiers[] = {"0316", "1E5A", "00a0", "0004A30B001C0530"};
-    static const char *const others[] = {"090", "1316", "1E50", "0.25", "E001", "dead", "1 kW", ""};
+    static const char *const identifiers[] = {"0316", "1E5A", "00a0", "0004A30B001C0530", "24E001"};
+    static const char *const others[] = {"090",  "1316", "1E+50", "1.5E3", "0.25",
+                                         "E001", "dead", "1 kW",  ""};
 
     for (size_t i = 0; i < sizeof identifiers / sizeof *identifiers; i++)
         cr_expect(field_fit_is_identifier(slice_from_text(identifiers[i])), "%s", identifiers[i]);

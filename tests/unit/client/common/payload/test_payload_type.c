@@ -84,7 +84,7 @@ Test(payload_type, a_quoted_number_counts_as_a_number_if_its_field_is_numeric)
     store("m", "{\"i\":\"7.5\",\"f\":\"9007199254740993\"}",
           "i_float=7.5,f=9007199254740992,f_integer=9007199254740993i");
     store("m", "{\"f\":\"0316\",\"i\":\"89014103211118510720\"}",
-          "f_string=\"0316\",i_string=\"89014103211118510720\"");
+          "f=316,i_string=\"89014103211118510720\"");
     store("m", "{\"f\":\"1e999\",\"i\":\"7 kW\"}", "f_string=\"1e999\",i_string=\"7 kW\"");
     store("m", "m f=\"21.5\"", "f_string=\"21.5\"");
     store("typed", "{\"f\":\"21.5\"}", "f_string=\"21.5\"");
