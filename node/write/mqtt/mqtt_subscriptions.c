@@ -192,7 +192,8 @@ void mqtt_subscriptions_replan(struct mqtt_subscriptions *all)
 {
     forget_refusals(all);
     all->link.is_stuck = false;
-    all->link.pace = MQTT_PACE_UNKNOWN;
+    if (all->link.pace == MQTT_PACE_KEPT)
+        all->link.pace = MQTT_PACE_UNKNOWN;
     all->link.stray[0] = '\0';
     all->link.pairs = 0;
 }
@@ -355,7 +356,12 @@ enum err mqtt_subscriptions_take_pong(struct mqtt_subscriptions *all, uint64_t i
 {
     struct mqtt_subscriptions_link *link = &all->link;
 
-    link->pace = in_flight < MQTT_SUBSCRIPTIONS_IN_FLIGHT_MAX ? MQTT_PACE_KEPT : MQTT_PACE_BEHIND;
+    if (in_flight >= MQTT_SUBSCRIPTIONS_IN_FLIGHT_MAX && link->version != MQTT_V5) {
+        link->pace = MQTT_PACE_BEHIND;
+        link->resent_ms = link->now_ms + MQTT_SUBSCRIPTIONS_RESEND_MS;
+    } else if (link->pace != MQTT_PACE_BEHIND || link->now_ms >= link->resent_ms) {
+        link->pace = MQTT_PACE_KEPT;
+    }
     if (link->requests == 0)
         return ERR_OK;
     if (link->overtaken_ms == 0)
@@ -389,7 +395,7 @@ static bool awaits_pace(const struct mqtt_subscriptions *all)
 
     for (uint32_t i = 0; i < all->held.filters.count; i++)
         has_obsolete |= is_obsolete(&all->link.of[i]);
-    return has_obsolete && all->link.pace == MQTT_PACE_BEHIND && !may_remove(&all->link);
+    return has_obsolete && all->link.pace == MQTT_PACE_BEHIND;
 }
 
 void mqtt_subscriptions_warning(const struct mqtt_subscriptions *all,

@@ -33,8 +33,9 @@
 
 enum {
     MQTT_SUBSCRIPTIONS_RETRY_MS = 30000, /* For a filter that the broker has refused. */
-    /* NATS, which has only MQTT 3.1.1, resends what an earlier connection did not acknowledge
-     * after its `ack_wait` of 30 s, and only if the subscription still exists. */
+    /* NATS, which has only MQTT 3.1.1, resends what an earlier connection did not acknowledge, or
+     * what did not fit into its window, after its `ack_wait` of 30 s, and only if the subscription
+     * still exists. */
     MQTT_SUBSCRIPTIONS_RESEND_MS = 33000,
     /* A broker queues messages only while its window is full. That of NATS has twice this many. */
     MQTT_SUBSCRIPTIONS_IN_FLIGHT_MAX = 512,

@@ -160,6 +160,9 @@ Test(mqtt_subscriptions, no_filter_of_nats_is_removed_while_the_site_is_behind)
     cr_assert(strcmp(step_and_save(), "") == 0 && strcmp(step(), "") == 0, "that ping is too old");
     cr_assert_eq(mqtt_subscriptions_take_pong(&all, MQTT_SUBSCRIPTIONS_IN_FLIGHT_MAX), ERR_OK);
     cr_assert(strcmp(step(), "") == 0 && strstr(warning(), "waits until the site has caught up"));
+    cr_assert(mqtt_subscriptions_take_pong(&all, 0) == ERR_OK && strcmp(step(), "") == 0);
+    now_ms += MQTT_SUBSCRIPTIONS_RESEND_MS;
+    cr_assert_str_eq(step(), "");
     cr_assert_eq(mqtt_subscriptions_take_pong(&all, MQTT_SUBSCRIPTIONS_IN_FLIGHT_MAX - 1), ERR_OK);
     cr_assert(strcmp(step(), "+# -# ") == 0 && strcmp(warning(), "") == 0);
 }
