@@ -279,7 +279,11 @@ static bool is_ignored(const struct payload_mapping *rule, struct slice topic)
 
 bool payload_is_ignored(const struct payload_rules *rules, struct slice topic, struct slice bytes)
 {
-    return is_ignored(payload_rules_match(rules, topic, bytes), topic);
+    const struct payload_mapping *rule = payload_rules_match(rules, topic, bytes);
+
+    return is_ignored(rule, topic) &&
+           !(rule->format == PAYLOAD_EDGEX && bytes.size > 0 &&
+             memmem(bytes.data, bytes.size, "\"readings\"", strlen("\"readings\"")) != NULL);
 }
 
 /* Whether a message that its rule ignores is an event of EdgeX, and is stored after all.

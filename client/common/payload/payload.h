@@ -109,7 +109,8 @@ MUST_CHECK enum err payload_decode(struct payload *payload, const struct payload
                                    const struct payload_message *message,
                                    struct payload_result *ret_result);
 
-/** Whether the rule of a message is to ignore it. */
+/** Whether the rule of a message is to ignore it. The payload is not decoded, so on EdgeX's bus,
+ * any that mentions readings counts as an event, and one in base64 does not. */
 bool payload_is_ignored(const struct payload_rules *rules, struct slice topic, struct slice bytes);
 
 /** Whether a row has a timestamp of its own, which does not depend on the arrival time. */

@@ -149,6 +149,10 @@ Test(payload_edgex, the_rest_of_the_bus_is_ignored_unless_a_rule_names_it)
         expect("edgex/configs/x", SETTING, "ignored");
         expect("edgex/configs/x", "\xff", "ignored");
         expect("edgex/export", EVENT("d"), "p,device=d r=1i");
+        cr_assert(
+            payload_is_ignored(rig.rules, PAYLOAD_TEXT("edgex/configs/x"), PAYLOAD_TEXT(SETTING)));
+        cr_assert_not(
+            payload_is_ignored(rig.rules, PAYLOAD_TEXT("edgex/export"), PAYLOAD_TEXT(EVENT("d"))));
     }
     use_rules("[{topic: 'edgex/telemetry/#', database: d}]");
     expect("edgex/telemetry/x", "1", "edgex,topic=edgex/telemetry/x value=1");
