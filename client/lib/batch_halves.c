@@ -86,7 +86,7 @@ static struct pivot find_pivot(const struct row_key *keys, uint32_t count, struc
     return pivot;
 }
 
-/* These two count the ties, so each pass over the rows needs its own copy of the pivot. */
+/* These two count the ties, so each scan of the rows needs its own copy of the pivot. */
 static bool is_in_first(void *ctx, uint64_t series, int64_t time_ns)
 {
     struct pivot *pivot = ctx;
