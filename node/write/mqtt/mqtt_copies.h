@@ -5,7 +5,7 @@
  * So a message is taken for a copy only if all of this holds:
  *
  *   - An equal one arrived while the broker was known to have both filters. That lasts from one
- *     request to the next in the same write (mqtt_subscriptions.h).
+ *     request to the next, for half a second at most (mqtt_subscriptions.h).
  *   - It follows within MQTT_COPIES_LATE_MS of the end of the change.
  *   - No equal one had arrived within MQTT_COPIES_RECENT_MS before the change.
  *

@@ -227,13 +227,15 @@ static void unsubscribe(struct mqtt_subscriptions *all, uint32_t at, struct byte
 static void subscribe(struct mqtt_subscriptions *all, uint32_t at, struct bytes *out)
 {
     struct mqtt_subscription *one = &all->link.of[at];
-    bool replaces = overlaps(all, at, is_obsolete);
+    bool replaces = overlaps(all, at, is_obsolete), drains = all->link.version != MQTT_V5;
 
     if (replaces && !may_remove(&all->link))
         return;
     /* A filter that may exist is not tried, since that would end its subscription. */
-    one->is_tried = replaces && one->state == MQTT_SUBSCRIPTION_ABSENT;
-    one->is_swapped = replaces && one->state == MQTT_SUBSCRIPTION_PERMITTED;
+    one->is_tried = replaces && !drains && one->state == MQTT_SUBSCRIPTION_ABSENT;
+    one->is_swapped = replaces && !one->is_tried && !may_exist(one);
+    if (replaces && drains)
+        all->link.drained_ms = UINT64_MAX;
     if (one->is_tried || one->is_swapped)
         mqtt_copies_begin(&all->link.copies, all->link.now_ms);
     put_request(all, ID_SUBSCRIBE + at, all->held.filters.texts[at], out);
@@ -260,6 +262,29 @@ static void unsubscribe_revived(struct mqtt_subscriptions *all, struct bytes *ou
     all->link.may_have_revived = false;
 }
 
+static void unsubscribe_obsolete(struct mqtt_subscriptions *all, struct bytes *out)
+{
+    struct mqtt_subscriptions_link *link = &all->link;
+
+    for (uint32_t i = 0; i < all->held.filters.count && may_remove(link); i++) {
+        if (is_obsolete(&link->of[i]) && !link->is_stuck && !overlaps(all, i, is_doubtful))
+            unsubscribe(all, i, out);
+    }
+}
+
+/* The time for the old filters to drain begins with the last SUBACK. */
+static void finish_draining(struct mqtt_subscriptions *all, struct bytes *out)
+{
+    struct mqtt_subscriptions_link *link = &all->link;
+
+    if (link->drained_ms == UINT64_MAX)
+        link->drained_ms = link->now_ms + MQTT_SUBSCRIPTIONS_DRAIN_MS;
+    if (link->now_ms < link->drained_ms || !may_remove(link))
+        return;
+    link->drained_ms = 0;
+    unsubscribe_obsolete(all, out);
+}
+
 void mqtt_subscriptions_step(struct mqtt_subscriptions *all, uint64_t now_ms, struct bytes *out)
 {
     struct mqtt_subscriptions_link *link = &all->link;
@@ -268,6 +293,10 @@ void mqtt_subscriptions_step(struct mqtt_subscriptions *all, uint64_t now_ms, st
     if (link->requests > 0)
         return;
     link->overtaken_ms = 0;
+    if (link->drained_ms != 0) {
+        finish_draining(all, out);
+        return;
+    }
     mqtt_copies_settle(&link->copies, now_ms);
     if (link->retry_ms != 0 && now_ms >= link->retry_ms)
         forget_refusals(all);
@@ -280,10 +309,8 @@ void mqtt_subscriptions_step(struct mqtt_subscriptions *all, uint64_t now_ms, st
         if (is_missing(&link->of[i]) && !link->of[i].is_refused && !all->awaits_save)
             subscribe(all, i, out);
     }
-    for (uint32_t i = 0; i < all->held.filters.count && may_remove(link); i++) {
-        if (is_obsolete(&link->of[i]) && !link->is_stuck && !overlaps(all, i, is_doubtful))
-            unsubscribe(all, i, out);
-    }
+    if (link->drained_ms == 0)
+        unsubscribe_obsolete(all, out);
 }
 
 /* ---- Responses ----------------------------------------------------------------------------- */

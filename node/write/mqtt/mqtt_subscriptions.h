@@ -12,13 +12,18 @@
  *
  *     store the new filter --> SUBSCRIBE new, UNSUBSCRIBE new --> SUBSCRIBE new, UNSUBSCRIBE old
  *
+ * NATS, which has only MQTT 3.1.1, would lose a message that way: one that it has accepted before
+ * the new filter, and not yet delivered for the old one. With that version, the old filter *drains*:
+ *
+ *     store the new filter --> SUBSCRIBE new --> wait half a second --> UNSUBSCRIBE old
+ *
  * INVARIANTS  `held` has each filter that the site may have subscribed to, before it does so.
  *             An obsolete filter stays until the broker permits the topics that overlap it.
  *             Positions in `held.filters` change only while no request is in flight.
  * BACKLOG     Nothing marks the end of a broker's queue. So a message is wanted whenever it
  *             arrives, if it matches any topic that this session has had. NATS discards a filter's
  *             queue with the filter, so with MQTT 3.1.1, none is removed while the site is behind.
- * COPIES      mqtt_copies.h drops those that arise between the two requests of a pair.
+ * COPIES      mqtt_copies.h drops those that arise between a SUBSCRIBE and its UNSUBSCRIBE.
  * CRASHES     A broker that crashes may bring back removed filters, so each resumed connection
  *             unsubscribes from the earlier topics again.
  * Memory      The struct has no pointers but `options`.
@@ -39,6 +44,7 @@ enum {
     MQTT_SUBSCRIPTIONS_RESEND_MS = 33000,
     /* A broker queues messages only while its window is full. That of NATS has twice this many. */
     MQTT_SUBSCRIPTIONS_IN_FLIGHT_MAX = 512,
+    MQTT_SUBSCRIPTIONS_DRAIN_MS = 500,
     /* A request counts as lost once the broker has responded to later pings for this long. */
     MQTT_SUBSCRIPTIONS_RESPONSE_MS = 10000,
     /* So many messages that come exactly twice suggest a filter that the site does not know. */
@@ -62,7 +68,7 @@ struct mqtt_subscription {
     } state;
     bool is_needed; /* Otherwise it is obsolete. */
     bool is_refused;
-    bool is_tried, is_swapped; /* Its SUBSCRIBE is in the first or the second pair of requests. */
+    bool is_tried, is_swapped; /* Its SUBSCRIBE is a trial, or replaces an obsolete filter. */
     bool awaits_suback, awaits_unsuback;
 };
 
@@ -90,6 +96,7 @@ struct mqtt_subscriptions {
         bool is_doubted; /* `may_have_doubled` has been set. */
         int64_t pairs;   /* The messages that have come exactly twice. */
         uint64_t now_ms, retry_ms, resent_ms;
+        uint64_t drained_ms;   /* When the old filters have drained; 0: none is draining. */
         uint64_t overtaken_ms; /* When a PINGRESP first came before the responses; 0: none has. */
         char overlap[FLOW_TEXT_MAX + 1]; /* A warning about the configured topics, or "". */
         char stray[128];                 /* A topic that no known filter explains, or "". */

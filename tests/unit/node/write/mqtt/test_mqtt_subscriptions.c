@@ -142,9 +142,14 @@ Test(mqtt_subscriptions, a_copy_may_precede_the_suback_of_nats_and_is_not_awaite
     cr_assert(mqtt_subscriptions_are_deferred(&all));
     now_ms += MQTT_SUBSCRIPTIONS_RESEND_MS;
     cr_assert_eq(mqtt_subscriptions_take_pong(&all, 0), ERR_OK);
-    cr_assert_str_eq(step(), "+# -# ");
+    cr_assert_str_eq(step(), "+# ");
     cr_assert(wants("a") && !wants("a") && wants("a") && wants("b") && wants("b"));
-    cr_assert(strcmp(grant(), "+# -a ") == 0 && strcmp(grant(), "") == 0);
+    now_ms += MQTT_SUBSCRIPTIONS_DRAIN_MS;
+    cr_assert_str_eq(grant(), "", "NATS may not have delivered everything for the old filter");
+    now_ms += MQTT_SUBSCRIPTIONS_DRAIN_MS;
+    cr_assert_str_eq(step(), "-a ");
+    cr_assert(!wants("a") && wants("a") && !wants("a") && wants("a"));
+    cr_assert_str_eq(grant(), "");
     now_ms += MQTT_COPIES_LATE_MS;
     cr_assert(strcmp(step(), "") == 0 && wants("a"));
 }
@@ -164,7 +169,7 @@ Test(mqtt_subscriptions, no_filter_of_nats_is_removed_while_the_site_is_behind)
     now_ms += MQTT_SUBSCRIPTIONS_RESEND_MS;
     cr_assert_str_eq(step(), "");
     cr_assert_eq(mqtt_subscriptions_take_pong(&all, MQTT_SUBSCRIPTIONS_IN_FLIGHT_MAX - 1), ERR_OK);
-    cr_assert(strcmp(step(), "+# -# ") == 0 && strcmp(warning(), "") == 0);
+    cr_assert(strcmp(step(), "+# ") == 0 && strcmp(warning(), "") == 0);
 }
 
 Test(mqtt_subscriptions, a_filter_that_may_exist_is_never_unsubscribed_for_a_trial)
