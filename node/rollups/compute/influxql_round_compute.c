@@ -72,8 +72,9 @@ static enum err begin_step(struct round *round, struct job_env *env)
         rollup_windows_step(&query->progress.pending, &query->parsed.windows, compute->width);
     DCHECK(query->report.ran);
     DCHECK(compute->range.from_ns >= query->progress.horizon_ns);
-    compute->pin = (struct influxql_pin){stored->source, stored->target, compute->range.from_ns,
-                                         compute->range.to_ns, has_table};
+    compute->pin =
+        (struct influxql_pin){stored->source,       stored->target, compute->range.from_ns,
+                              compute->range.to_ns, has_table,      &current(round)->report.error};
     rollup_tables_choose(&compute->chosen, &query->parsed, env->schema);
     compute->site = (struct influxql_site){.databases = env->schema->databases,
                                            .count = env->schema->database_count};

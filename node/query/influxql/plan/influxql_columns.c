@@ -98,6 +98,7 @@ static int rank_of(unsigned type)
 
 static void add_type(struct influxql_key *key, unsigned type)
 {
+    key->types |= (uint8_t)(1 << type);
     if (rank_of(type) < rank_of(key->type))
         key->type = type;
 }
@@ -126,6 +127,8 @@ static enum err sort_in(struct influxql_keys *keys, uint32_t end)
         if (keys->keys[i].type == INFLUXQL_CAST_TAG ||
             strcmp(keys->keys[keys->count - 1].name, keys->keys[i].name) != 0)
             keys->keys[keys->count++] = keys->keys[i];
+        else
+            keys->keys[keys->count - 1].types |= keys->keys[i].types;
     }
     return check_count(keys->count);
 }
@@ -149,7 +152,8 @@ enum err influxql_keys_add_fields(struct influxql_keys *keys)
             if (is_next || find(keys, slice_from_text(field->name), false, &at))
                 add_type(&keys->keys[at], field->type);
             else if ((err = reserve(keys, end)) == ERR_OK)
-                keys->keys[end++] = (struct influxql_key){field->name, field->type};
+                keys->keys[end++] = (struct influxql_key){
+                    .name = field->name, .type = field->type, .types = (uint8_t)(1 << field->type)};
         }
         if (err == ERR_OK && end > 2 * keys->count) {
             err = sort_in(keys, end);
@@ -167,16 +171,55 @@ void influxql_keys_add_types(struct influxql_keys *keys, const struct job_table 
     }
 }
 
-/* The type of the field with this name, or else INFLUXQL_CAST_TAG if there is such a tag, or else
- * 0. */
-static unsigned key_type(const struct influxql_keys *keys, const char *name)
+static bool is_mixed(const struct influxql_key *key)
+{
+    return (key->types & (key->types - 1)) != 0;
+}
+
+bool influxql_keys_have_mixed_types(const struct influxql_keys *keys)
+{
+    for (uint32_t i = 0; i < keys->count; i++) {
+        if (is_mixed(&keys->keys[i]))
+            return true;
+    }
+    return false;
+}
+
+/* The first pass only compares the types, and the second sets them. */
+bool influxql_keys_take_own_types(struct influxql_keys *keys, const struct job_table *table)
+{
+    for (int pass = 0; pass < 2 && keys->has_own_types; pass++) {
+        for (uint32_t i = 0, at = 0; i < table->field_count; i++) {
+            bool is_known = find(keys, slice_from_text(table->fields[i].name), false, &at);
+            unsigned type = table->fields[i].type;
+
+            CHECK(is_known);
+            if (type == INFLUXQL_TYPE_MIXED)
+                type = keys->keys[at].type;
+            if (pass == 1)
+                keys->keys[at].own_type = (uint8_t)type;
+            else if (keys->keys[at].own_type != 0 && keys->keys[at].own_type != type)
+                return false;
+        }
+    }
+    return true;
+}
+
+void influxql_keys_forget_own_types(struct influxql_keys *keys)
+{
+    for (uint32_t i = 0; i < keys->count; i++)
+        keys->keys[i].own_type = 0;
+}
+
+/* The field with this name, or else the tag, or else a key whose type is 0. */
+static struct influxql_key key_of(const struct influxql_keys *keys, const char *name)
 {
     uint32_t at;
 
     return find(keys, slice_from_text(name), false, &at) ||
                    find(keys, slice_from_text(name), true, &at)
-               ? keys->keys[at].type
-               : 0;
+               ? keys->keys[at]
+               : (struct influxql_key){.name = name};
 }
 
 static bool may_be_tag(const struct influxql_keys *keys, const struct influxql_expr *expr)
@@ -189,7 +232,7 @@ static bool may_be_tag(const struct influxql_keys *keys, const struct influxql_e
     if (influxql_check_is_wild(expr))
         return expr->cast != INFLUXQL_CAST_FIELD;
     if (expr->kind == INFLUXQL_NAME)
-        return expr->cast == INFLUXQL_CAST_NONE && key_type(keys, expr->text) == 0;
+        return expr->cast == INFLUXQL_CAST_NONE && key_of(keys, expr->text).type == 0;
     for (const struct influxql_expr *at = skips ? expr->first->next : expr->first; at != NULL;
          at = at->next) {
         if (may_be_tag(keys, at))
@@ -358,7 +401,8 @@ enum err influxql_keys_group(struct influxql_keys *keys)
     err = plan->groups_all ? each_key(&matcher, &all, add_group, plan) : ERR_OK;
     for (at = plan->clauses->groups; at != NULL && err == ERR_OK; at = at->next) {
         if (at->kind == INFLUXQL_NAME)
-            err = add_group(plan, &(struct influxql_key){at->text, INFLUXQL_CAST_TAG});
+            err = add_group(plan,
+                            &(struct influxql_key){.name = at->text, .type = INFLUXQL_CAST_TAG});
         else if (at->kind == INFLUXQL_PATTERN && !plan->groups_all)
             err = each_key(&matcher, at, add_group, plan);
     }
@@ -384,7 +428,17 @@ struct planner {
     const char *name;                  /* Its name. */
     const struct influxql_expr *inner; /* Its innermost call, or NULL if it is not a call. */
     const struct influxql_key *key;    /* The key that its wildcard currently stands for. */
+    bool skips_own_types;              /* They do not suit the current column. */
 };
+
+/* The type of the field with this name, or else INFLUXQL_CAST_TAG if there is such a tag, or else
+ * 0. */
+static unsigned key_type(const struct planner *planner, const char *name)
+{
+    struct influxql_key key = key_of(planner->keys, name);
+
+    return key.own_type != 0 && !planner->skips_own_types ? key.own_type : key.type;
+}
 
 static enum err refused(const struct planner *planner)
 {
@@ -435,16 +489,20 @@ static bool is_same(const struct influxql_input *a, const struct influxql_input 
 static void resolve(const struct planner *planner, const struct influxql_expr *leaf,
                     bool may_be_tag, struct influxql_input *input)
 {
-    struct influxql_key key = {leaf->text, leaf->cast};
+    struct influxql_key key = {.name = leaf->text, .type = leaf->cast};
 
     if (planner->key != NULL && influxql_check_is_wild(leaf))
         key = *planner->key;
     else if (leaf->cast == INFLUXQL_CAST_NONE || leaf->cast == INFLUXQL_CAST_FIELD)
-        key.type = key_type(planner->keys, leaf->text);
+        key = key_of(planner->keys, leaf->text);
     else if (leaf->cast == INFLUXQL_CAST_ROW)
         key.type = FIELD_BOOL;
     else if (leaf->cast == INFLUXQL_CAST_STALE)
-        key = (struct influxql_key){leaf->first->text, FIELD_BOOL};
+        key = (struct influxql_key){.name = leaf->first->text, .type = FIELD_BOOL};
+    if (is_mixed(&key) && !planner->skips_own_types) {
+        key.type = key_type(planner, key.name);
+        input->other_types = (uint8_t)(key.types & ~(1 << key.type));
+    }
     input->name = key.name;
     input->is_row = leaf->cast == INFLUXQL_CAST_ROW;
     input->is_stale = leaf->cast == INFLUXQL_CAST_STALE;
@@ -466,7 +524,7 @@ static enum err check_cast(const struct planner *planner, const struct influxql_
     if ((input->aggregate != INFLUXQL_AGG_SUM && input->aggregate != INFLUXQL_AGG_MEAN &&
          input->aggregate != INFLUXQL_AGG_EXACT_SUM) ||
         (input->type != FIELD_INT && input->type != FIELD_UINT) ||
-        key_type(planner->keys, input->name) != FIELD_FLOAT)
+        key_type(planner, input->name) != FIELD_FLOAT)
         return ERR_OK;
     return err_set(ERR_INVALID,
                    "%s() of floats that are cast to integers is not supported: omit the cast and "
@@ -481,7 +539,7 @@ static enum err check_state(const struct planner *planner, const struct influxql
 
     /* Each value of a tag is a series of its own, so no value would ever end another. */
     if (type != 0 && input->type == 0 && call->first->cast != INFLUXQL_CAST_FIELD &&
-        (call->first->cast == INFLUXQL_CAST_TAG || key_type(planner->keys, input->name) != 0))
+        (call->first->cast == INFLUXQL_CAST_TAG || key_type(planner, input->name) != 0))
         return err_set(ERR_INVALID, "time_in_state(): %.100s is a tag: store the state as a field",
                        input->name);
     if (type == 0 || input->type == 0 || type == input->type ||
@@ -505,6 +563,19 @@ static enum err check_filter(const struct influxql_plan *plan, const struct infl
     return ERR_OK;
 }
 
+/* Another type loses nothing if the function does not take it, or has the same result for it. */
+static void drop_harmless_types(const struct influxql_expr *inner, struct influxql_input *input)
+{
+    struct influxql_input other = *input;
+
+    for (other.type = FIELD_FLOAT; other.type < FIELD_TYPE_END; other.type++) {
+        if (!influxql_call_takes(inner->text, other.type) ||
+            (field_type_is_number(other.type) &&
+             influxql_call_type(&other) == influxql_call_type(input)))
+            input->other_types &= (uint8_t) ~(1 << other.type);
+    }
+}
+
 static enum err read_call(const struct planner *planner, const struct influxql_expr *call,
                           struct influxql_input *input)
 {
@@ -516,6 +587,7 @@ static enum err read_call(const struct planner *planner, const struct influxql_e
     resolve(planner, inner->first, false, input);
     if (!influxql_call_takes(inner->text, input->type))
         return unsupported(inner, input);
+    drop_harmless_types(inner, input);
     /* Find the innermost transform. The outer ones always get numbers. */
     for (uint32_t i = 1; i < input->transform_count; i++)
         call = call->first;
@@ -540,9 +612,9 @@ static bool bridges_gaps(const struct influxql_plan *plan, const struct influxql
 static enum err plan_marker(struct planner *planner, struct influxql_input *input)
 {
     struct influxql_plan *plan = planner->plan;
-    const char *field = key_type(planner->keys, input->name) == FIELD_FLOAT ? input->name
-                        : marker_is_in_value(input->name)                   ? "value"
-                                                                            : "";
+    const char *field = key_type(planner, input->name) == FIELD_FLOAT ? input->name
+                        : marker_is_in_value(input->name)             ? "value"
+                                                                      : "";
     size_t size = MARKER_PREFIX_SIZE + strlen(field);
     char *name;
 
@@ -738,12 +810,30 @@ static enum err settle_names(struct planner *planner, const char *time)
 
 /* ---- Columns ---- */
 
+/* A column that cannot be computed for the types of a part, such as the mean of a string, must not
+ * fail a statement that is valid for the winning types. It then has those, as in a plain SELECT. */
+static enum err plan_column(struct planner *planner, const struct influxql_expr *expr)
+{
+    struct influxql_plan *plan = planner->plan;
+    uint32_t terms = plan->formula.count, inputs = plan->input_count;
+    enum err err = plan_expr(planner, expr);
+
+    if (err != ERR_INVALID || !planner->keys->has_own_types)
+        return err;
+    plan->formula.count = terms;
+    plan->input_count = inputs;
+    planner->skips_own_types = true;
+    err = plan_expr(planner, expr);
+    planner->skips_own_types = false;
+    return err;
+}
+
 /* Add a column. `name` is NULL if its allocation has failed. */
 static enum err add_column(struct planner *planner, const struct influxql_expr *expr,
                            const char *name, bool is_alias)
 {
     struct influxql_plan *plan = planner->plan;
-    enum err err = name == NULL ? refused(planner) : plan_expr(planner, expr);
+    enum err err = name == NULL ? refused(planner) : plan_column(planner, expr);
 
     if (err != ERR_OK)
         return err;
@@ -792,9 +882,12 @@ static const struct influxql_expr *inner_call(const struct influxql_expr *field)
 static enum err add_key(void *ctx, const struct influxql_key *key)
 {
     struct planner *planner = ctx;
+    struct influxql_key own = *key;
 
     planner->key = key;
-    if (!is_column(planner->plan, planner->inner, key))
+    if (is_mixed(key))
+        own.type = key_type(planner, key->name);
+    if (!is_column(planner->plan, planner->inner, &own))
         return ERR_OK;
     if (planner->inner != NULL)
         return add_column(planner, planner->field, joined(planner, planner->name, key->name), true);
@@ -858,8 +951,12 @@ struct tally {
 static enum err count_key(void *ctx, const struct influxql_key *key)
 {
     struct tally *tally = ctx;
+    struct influxql_key own = *key;
 
-    if (is_column(tally->keys->plan, tally->inner, key)) {
+    /* A string wins over a boolean, but more functions take the latter. */
+    if (tally->keys->has_own_types && key->type == FIELD_STRING && key->types >> FIELD_BOOL & 1)
+        own.type = FIELD_BOOL;
+    if (is_column(tally->keys->plan, tally->inner, &own)) {
         tally->is_matched[key - tally->keys->keys] = true;
         tally->count++;
     }

@@ -26,6 +26,7 @@ struct influxql_pin {
     int64_t from_ns, to_ns;      /* As in struct query. */
     /* Whether to compute a table of the source. The others only count for the types of fields. */
     bool (*has_table)(const struct influxql_pin *pin, const char *table);
+    struct err_note *loss; /* Gets the reason if the statement leaves out or rounds values. */
 };
 
 struct influxql_job {

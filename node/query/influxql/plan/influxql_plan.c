@@ -1,6 +1,9 @@
 #include "node/query/influxql/plan/influxql_plan.h"
 
+#include <math.h>
 #include <stdlib.h>
+
+#include "storage/text/quote.h"
 
 enum err influxql_plan_zone(const char *name, struct arena *arena,
                             const struct time_zone **ret_zone)
@@ -60,6 +63,81 @@ const struct job_field *influxql_plan_field(const struct influxql_input *input,
     return field_type_is_number(field->type) && field_type_is_number(input->type) ? field : NULL;
 }
 
+static void warn_of_type(const struct influxql_job *with, const struct influxql_input *input,
+                         const char *table, const char *fate)
+{
+    enum err err =
+        err_set(ERR_INVALID,
+                "values of \"%s\" in table \"%s\" %s, because that field has the type %s "
+                "elsewhere: select from each table alone",
+                quote(slice_from_text(input->name)).text, quote(slice_from_text(table)).text, fate,
+                field_type_name(input->type));
+
+    if (with->pin != NULL)
+        err_save(with->pin->loss, err);
+    influxql_response_warn(with->response, "%s", err_detail());
+}
+
+/* The types that a field may have in a table. */
+static unsigned types_of(const struct job_field *field)
+{
+    return field == NULL ? 0 : field->type == INFLUXQL_TYPE_MIXED ? UINT8_MAX : 1U << field->type;
+}
+
+void influxql_plan_check_types(struct influxql_plan *plan)
+{
+    const unsigned numbers = 1 << FIELD_FLOAT | 1 << FIELD_INT | 1 << FIELD_UINT;
+
+    for (uint32_t i = 0; i < plan->input_count; i++) {
+        const struct influxql_input *input = &plan->inputs[i];
+        unsigned unseen = input->other_types;
+
+        /* One table of each type is enough as an example. */
+        for (uint32_t t = 0; t < plan->table_count && unseen != 0; t++) {
+            unsigned types = unseen & types_of(job_schema_field(plan->tables[t], input->name));
+
+            if ((types & ~numbers) != 0)
+                warn_of_type(plan->with, input, plan->tables[t]->name, "are left out");
+            plan->converts |= (types & numbers) != 0;
+            unseen &= ~types;
+        }
+    }
+}
+
+/* Only the largest integers change when they are converted. */
+static bool has_large_number(const struct points *points, uint32_t first, uint32_t end)
+{
+    for (uint32_t row = first; row < end; row++) {
+        if (points->present[row] &&
+            (points->type == FIELD_FLOAT
+                 ? fabs(float_from_bits(points->bits[row])) >= 0x1p53
+                 : points->type == FIELD_INT && points->bits[row] == (uint64_t)INT64_MAX))
+            return true;
+    }
+    return false;
+}
+
+static void check_rounding(const struct influxql_plan *plan, const struct points *values,
+                           uint32_t first, uint32_t end)
+{
+    for (uint32_t i = 0; i < plan->formula.count; i++) {
+        const struct formula_term *term = &plan->formula.terms[i];
+        const struct influxql_input *input =
+            term->kind == FORMULA_INPUT ? &plan->inputs[term->left] : NULL;
+
+        if (input == NULL || input->other_types == 0 || !has_large_number(&values[i], first, end))
+            continue;
+        for (uint32_t t = 0; t < plan->table_count; t++) {
+            const struct job_field *field = influxql_plan_field(input, plan->tables[t]);
+
+            if (field != NULL && field->type != input->type) {
+                warn_of_type(plan->with, input, plan->tables[t]->name, "may be rounded");
+                return;
+            }
+        }
+    }
+}
+
 const struct job_field *influxql_plan_marker(const struct influxql_input *input,
                                              const struct job_table *table)
 {
@@ -81,6 +159,8 @@ uint32_t influxql_plan_write(const struct influxql_plan *plan, const int64_t *ti
                                .out_max = JOB_PIECE + env->slack,
                                .cells = cells};
 
+    if (plan->converts)
+        check_rounding(plan, values, first, count);
     for (uint32_t start = first; first < count && (first == start || !job_is_full(env));)
         first = influxql_response_run(plan->with->response, &run, first);
     return first;

@@ -6,7 +6,8 @@
  *            '-------- formula --------'          over the inputs, whose rows are joined by time
  *
  * Wildcards have been expanded, and equal inputs merged. All tables yield the same columns. If a
- * field has several types in them, the first of float, integer, unsigned, string and boolean wins.
+ * field has several types in them, the first of float, integer, unsigned, string and boolean wins,
+ * unless each keeps its own (influxql_parts.h).
  *
  * Owner    The plan's arena, the statement and the schema own what it points to.
  * Thread   The job's.
@@ -67,6 +68,8 @@ struct influxql_input {
     /* The type to which it is cast (influxql_plan_field()), or 0 if no table has it. A tag is a
      * string. */
     unsigned type;
+    /* A bit for each type of the field in other tables whose values the cast may lose. */
+    uint8_t other_types;
     enum influxql_aggregate aggregate;
     double percent; /* The argument of `percentile`. */
     /* The unit of an integral or a time in a state, in ns, or the count of top(), bottom() and
@@ -94,6 +97,7 @@ struct influxql_plan {
     uint32_t group_count;
     /* No input has an aggregate. Then either each has one transform, or none has any. */
     bool raw;
+    bool converts;      /* A table's numbers get another type, so large results get a warning. */
     bool has_row_input; /* One of the inputs is row(). */
     struct influxql_input *inputs;
     uint32_t input_count;
@@ -152,6 +156,10 @@ MUST_CHECK enum err influxql_plan_query(const struct influxql_plan *plan, uint32
  * tag. */
 const struct job_field *influxql_plan_field(const struct influxql_input *input,
                                             const struct job_table *table);
+
+/** Warn if the plan leaves out the values of a table because another type has won, and set
+ * `converts`. A continuous query gets an error instead. */
+void influxql_plan_check_types(struct influxql_plan *plan);
 
 /** The marker field that ends an input's values in a table, or NULL. A marker field has none. */
 const struct job_field *influxql_plan_marker(const struct influxql_input *input,

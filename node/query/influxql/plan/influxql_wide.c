@@ -173,7 +173,7 @@ void influxql_wide_take(struct influxql_wide *wide, const struct columns *counts
     }
 }
 
-enum err influxql_wide_narrow(struct influxql_wide *wide)
+void influxql_wide_narrow(struct influxql_wide *wide)
 {
     uint32_t kept = 0;
 
@@ -183,58 +183,4 @@ enum err influxql_wide_narrow(struct influxql_wide *wide)
             wide->matched[kept++] = wide->matched[i];
     }
     wide->count = kept;
-    return influxql_columns_plan_some(wide->keys, wide->matched, kept, true);
-}
-
-/* ---- Parts ----------------------------------------------------------------------------------- */
-
-/* Whether a table has a field whose name lies between those of two keys. */
-static bool has_field_between(const struct job_table *table, const struct influxql_key *first,
-                              const struct influxql_key *last)
-{
-    uint32_t low = 0, high = table->field_count;
-
-    while (low < high) {
-        uint32_t middle = (low + high) / 2;
-
-        if (strcmp(table->fields[middle].name, first->name) < 0)
-            low = middle + 1;
-        else
-            high = middle;
-    }
-    return low < table->field_count && strcmp(table->fields[low].name, last->name) <= 0;
-}
-
-/* Otherwise each of many narrow tables would be searched for each field of all the others. */
-static enum err drop_other_tables(struct influxql_plan *part, const struct influxql_key *first,
-                                  const struct influxql_key *last)
-{
-    const struct job_table **all = part->tables;
-    uint32_t count = part->table_count;
-
-    part->tables = arena_take(&part->arena, count, sizeof(void *));
-    part->table_count = 0;
-    if (part->tables == NULL)
-        return part->arena.memory->refused;
-    for (uint32_t i = 0; i < count; i++) {
-        if (has_field_between(all[i], first, last))
-            part->tables[part->table_count++] = all[i];
-    }
-    return ERR_OK;
-}
-
-enum err influxql_wide_plan_part(struct influxql_wide *wide, struct influxql_plan *part)
-{
-    struct influxql_keys keys = *wide->keys;
-    uint32_t first = wide->done;
-    enum err err;
-
-    CHECK(influxql_wide_has_parts_left(wide));
-    keys.plan = part;
-    wide->done = min_u32(first + wide->part_size, wide->count);
-    err = influxql_columns_plan_some(&keys, wide->matched + first, wide->done - first, first == 0);
-    /* The first part also has the named columns, which may be in any table. */
-    if (err != ERR_OK || first == 0)
-        return err;
-    return drop_other_tables(part, &wide->matched[first], &wide->matched[wide->done - 1]);
 }

@@ -6,8 +6,8 @@
  * of its devices has only a few hundred. A SELECT that would exceed the limit is *wide*, and takes
  * one of two ways. No other SELECT is affected.
  *
- * 1.  If it has INTO and its columns are independent, it runs in *parts*. Each is a plan of its own
- *     for the next few hundred fields.
+ * 1.  If it has INTO and its columns are independent, it runs in parts of a few hundred fields
+ *     (influxql_parts.h).
  * 2.  Otherwise it is *narrowed*: the shards count the values of each field in the selected rows,
  *     and the wildcards skip the fields that have none. If too many remain, planning fails.
  *
@@ -27,7 +27,6 @@ struct influxql_wide {
     struct influxql_key *matched;     /* The keys that the wildcards match, in the plan's arena. */
     uint32_t count;
     uint32_t part_size; /* The most keys of a part, or 0 if the SELECT is narrowed. */
-    uint32_t done;      /* The keys that earlier parts have covered. */
 
     /* For narrowing: */
     bool *has_values;            /* For each matched key. It is in the plan's arena. */
@@ -45,16 +44,7 @@ MUST_CHECK enum err influxql_wide_init(struct influxql_wide *wide,
 MUST_CHECK enum err influxql_wide_query(struct influxql_wide *wide, struct query *query);
 /** Note the fields that have values in the result of that query. */
 void influxql_wide_take(struct influxql_wide *wide, const struct columns *counts);
-/** After the last query, complete the plan as influxql_columns_plan() does. */
-MUST_CHECK enum err influxql_wide_narrow(struct influxql_wide *wide);
-
-static inline bool influxql_wide_has_parts_left(const struct influxql_wide *wide)
-{
-    return wide->part_size > 0 && wide->done < wide->count;
-}
-
-/** Give the columns of the next part to a copy of the plan that has an arena of its own. There may
- * be none. The errors are those of influxql_columns_plan(). */
-MUST_CHECK enum err influxql_wide_plan_part(struct influxql_wide *wide, struct influxql_plan *part);
+/** After the last query, remove the fields without values from `matched`. */
+void influxql_wide_narrow(struct influxql_wide *wide);
 
 #endif

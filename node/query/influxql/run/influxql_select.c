@@ -5,8 +5,8 @@
  *     check --> tables --> their tags, if needed --> groups, columns --> influxql_rows.c
  *                                                                   '--> influxql_groups.c
  *
- * If wildcards match too many fields, further requests precede the columns, or several plans run
- * one after another (influxql_wide.h).
+ * If wildcards match too many fields, further requests may precede the columns (influxql_wide.h).
+ * With INTO, several plans may run one after another (influxql_parts.h).
  *
  * Thread   The job's.
  */
@@ -14,6 +14,7 @@
 
 #include "node/query/influxql/plan/influxql_columns.h"
 #include "node/query/influxql/plan/influxql_from.h"
+#include "node/query/influxql/plan/influxql_parts.h"
 #include "node/query/influxql/plan/influxql_tables.h"
 #include "node/query/influxql/plan/influxql_unknown.h"
 #include "node/query/influxql/plan/influxql_wide.h"
@@ -32,8 +33,9 @@ struct select {
     struct job_request request;
     struct influxql_subquery *subquery; /* Owned. NULL if the sources are tables. */
     struct influxql_wide wide;
-    struct influxql_plan part; /* The plan of the current part, if a wide SELECT has parts. */
-    struct job *work;          /* Owned: the job that executes the plan. NULL during planning. */
+    struct influxql_parts parts; /* Its keys are NULL unless the SELECT runs in parts. */
+    struct influxql_plan part;   /* The plan of the current part. */
+    struct job *work;            /* Owned: the job that executes the plan. NULL during planning. */
 };
 
 static enum err load_zone(struct influxql_plan *plan, const char *name)
@@ -98,6 +100,9 @@ static enum err set_tables(struct select *select)
     err = influxql_keys_add_fields(&select->keys);
     for (uint32_t i = plan->table_count; i < count && err == ERR_OK; i++)
         influxql_keys_add_types(&select->keys, tables[i]);
+    select->keys.has_own_types = plan->clauses->into != NULL &&
+                                 plan->clauses->into->table == NULL &&
+                                 influxql_keys_have_mixed_types(&select->keys);
     return err;
 }
 
@@ -151,9 +156,8 @@ static void announce_shape(const struct influxql_plan *plan)
  * nothing on the shards however long it runs, and survives the loss of a node (row_reader.h). It
  * may meet series with tags that the plan lacks, and skips them. A limit would count their rows, so
  * a statement with a limit keeps the snapshot in which the tags were listed. */
-static bool is_export(const struct select *select)
+static bool is_export(const struct select *select, const struct influxql_plan *plan)
 {
-    const struct influxql_plan *plan = &select->plan;
     const struct influxql_clauses *clauses = plan->clauses;
 
     if (plan->with->shares_snapshot)
@@ -171,7 +175,8 @@ static enum err begin_response(struct select *select)
     struct influxql_plan *plan = &select->plan;
     const struct influxql_place *place = plan->with->place;
 
-    plan->has_places = plan->with->has_places && is_export(select) && influxql_place_suffices(plan);
+    plan->has_places =
+        plan->with->has_places && is_export(select, plan) && influxql_place_suffices(plan);
     if (place == NULL)
         announce_shape(plan);
     else if (!plan->has_places || place->shape != influxql_place_shape(plan))
@@ -194,39 +199,56 @@ static enum err take_search(struct select *select)
     return err;
 }
 
-static enum err begin_work(struct select *select, const struct influxql_plan *plan)
+/* Create the job that executes a complete plan. */
+static enum err begin_work(struct select *select, struct influxql_plan *plan)
 {
-    if (plan->term_count == 0 || plan->table_count == 0)
-        return ERR_OK;
+    struct influxql_keys keys = select->keys;
+    enum err err = ERR_OK;
+
+    keys.plan = plan;
+    if (select->lists_tags && is_export(select, plan))
+        err = influxql_keys_keep_tags(&keys);
+    if (err == ERR_OK && plan == &select->plan)
+        err = begin_response(select);
+    if (err == ERR_OK && is_export(select, plan))
+        job_end_snapshot(plan->with->env);
+    if (err != ERR_OK || plan->term_count == 0 || plan->table_count == 0)
+        return err;
+    influxql_plan_check_types(plan);
     return plan->raw ? influxql_rows_new(plan, &select->work)
                      : influxql_groups_new(plan, &select->work);
 }
 
-/* Complete a plan that has its groups, and create the job that executes it. */
+/* Complete a plan that has its groups and begin its work, unless it has to run in parts. */
 static enum err end_plan(struct select *select)
 {
-    struct influxql_plan *plan = &select->plan;
-    bool is_wide = select->wide.keys != NULL;
-    enum err err =
-        is_wide ? influxql_wide_narrow(&select->wide) : influxql_columns_plan(&select->keys);
+    const struct influxql_wide *wide = &select->wide;
+    const struct influxql_key *matched = wide->keys != NULL ? wide->matched : select->keys.keys;
+    uint32_t count = wide->keys != NULL ? wide->count : select->keys.count;
+    enum err err = ERR_OK;
 
-    if (err == ERR_OK && select->subquery == NULL && !is_wide)
+    if (wide->part_size > 0 || select->keys.has_own_types)
+        select->parts =
+            (struct influxql_parts){.keys = &select->keys,
+                                    .matched = matched,
+                                    .count = count,
+                                    .size = wide->part_size > 0 ? wide->part_size : count};
+    else
+        err = influxql_columns_plan_some(&select->keys, matched, count, true);
+    if (err == ERR_OK && select->subquery == NULL && wide->keys == NULL)
         influxql_unknown_warn_of_fields(&select->keys);
-    if (err == ERR_OK && select->lists_tags && is_export(select))
-        err = influxql_keys_keep_tags(&select->keys);
-    influxql_keys_fini(&select->keys);
     if (err == ERR_OK)
         err = take_search(select);
     if (err == ERR_OK)
-        err = influxql_plan_merge_tables(plan);
-    if (err == ERR_OK)
-        err = begin_response(select);
-    if (err == ERR_OK && is_export(select))
-        job_end_snapshot(plan->with->env);
-    return err == ERR_OK ? begin_work(select, plan) : err;
+        err = influxql_plan_merge_tables(&select->plan);
+    if (err != ERR_OK || select->parts.keys != NULL)
+        return err;
+    err = begin_work(select, &select->plan);
+    influxql_keys_fini(&select->keys);
+    return err;
 }
 
-/* ---- Wide SELECTs ---------------------------------------------------------------------------- */
+/* ---- Parts and wide SELECTs ------------------------------------------------------------------ */
 
 static void end_work(struct select *select, struct job_env *env)
 {
@@ -244,10 +266,8 @@ static enum err begin_part(struct select *select, struct job_env *env)
 
     *part = select->plan;
     part->arena = (struct arena){.memory = &env->memory, .what = select->plan.arena.what};
-    err = influxql_wide_plan_part(&select->wide, part);
-    if (err == ERR_OK)
-        err = influxql_plan_merge_tables(part);
-    return err == ERR_OK ? begin_work(select, part) : err;
+    err = influxql_parts_plan(&select->parts, part);
+    return err == ERR_OK && part->term_count > 0 ? begin_work(select, part) : err;
 }
 
 static enum err step_parts(struct select *select, struct job_env *env, enum job_next *ret_next)
@@ -255,7 +275,7 @@ static enum err step_parts(struct select *select, struct job_env *env, enum job_
     enum err err;
 
     if (select->work == NULL) {
-        *ret_next = influxql_wide_has_parts_left(&select->wide) ? JOB_MORE : JOB_DONE;
+        *ret_next = influxql_parts_are_left(&select->parts) ? JOB_MORE : JOB_DONE;
         end_work(select, env);
         return *ret_next == JOB_MORE ? begin_part(select, env) : ERR_OK;
     }
@@ -286,9 +306,11 @@ static enum err step_narrowing(struct select *select, struct job_env *env, enum 
     err = influxql_wide_query(&select->wide, &select->request.query);
     if (err == ERR_OK)
         return send_request(select, env, ret_next);
-    if (err == ERR_END)
-        err = end_plan(select);
-    *ret_next = select->work != NULL ? JOB_MORE : JOB_DONE;
+    if (err != ERR_END)
+        return err;
+    influxql_wide_narrow(&select->wide);
+    err = end_plan(select);
+    *ret_next = select->work != NULL || select->parts.keys != NULL ? JOB_MORE : JOB_DONE;
     return err;
 }
 
@@ -304,7 +326,7 @@ static enum err plan_tables(struct select *select)
     influxql_unknown_warn_of_fields(&select->keys);
     err = take_search(select);
     select->request.outcome.code = ERR_OK;
-    return err;
+    return err == ERR_OK && select->wide.part_size > 0 ? end_plan(select) : err;
 }
 
 /* ---- The job --------------------------------------------------------------------------------- */
@@ -372,7 +394,7 @@ static enum err step(struct job *job, struct job_env *env, enum job_next *ret_ne
 
     if (select->subquery != NULL)
         return step_subquery(select, ret_next);
-    if (select->wide.part_size > 0)
+    if (select->parts.keys != NULL)
         return step_parts(select, env, ret_next);
     if (select->work != NULL)
         return select->work->step(select->work, env, ret_next);
@@ -383,7 +405,9 @@ static enum err step(struct job *job, struct job_env *env, enum job_next *ret_ne
         return send_request(select, env, ret_next);
     if (err == ERR_OK)
         err = plan_tables(select);
-    *ret_next = select->work != NULL || select->wide.keys != NULL ? JOB_MORE : JOB_DONE;
+    *ret_next = select->work != NULL || select->wide.keys != NULL || select->parts.keys != NULL
+                    ? JOB_MORE
+                    : JOB_DONE;
     return err;
 }
 
