@@ -75,6 +75,12 @@ bool metric_list_clash(const struct metric_entry *one, const struct metric_entry
            (strcmp(one->table, other->table) != 0 || strcmp(one->field, other->field) != 0);
 }
 
+bool metric_list_clash_by_accident(const struct metric_entry *one, const struct metric_entry *other)
+{
+    return metric_list_clash(one, other) && (strcmp(one->field, REMOTE_WRITE_FIELD) == 0) ==
+                                                (strcmp(other->field, REMOTE_WRITE_FIELD) == 0);
+}
+
 void metric_list_describe_clash(const struct metric_entry *one, const struct metric_entry *other,
                                 char text[METRIC_CLASH_SIZE])
 {

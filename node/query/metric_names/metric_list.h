@@ -9,7 +9,7 @@
  * - A matcher finds any other field by either name. The metric appears under its converted name if
  *   that satisfies the matchers, and otherwise under its own.
  * - Fields that would share a converted name appear under their own names, unless a selector uses
- *   exactly that converted name. If different fields still share a name, their readers warn of it.
+ *   exactly that converted name. Fields that still share a name are one metric (metric_reader.h).
  *
  * Memory   The job's account. Entries borrow from the schema and from the selectors.
  * Thread   The job's.
@@ -79,6 +79,10 @@ bool metric_list_converts(const struct metric_scope *scope, const struct metric_
                           enum metric_labels labels);
 /** Whether two entries are different fields with the same name. */
 bool metric_list_clash(const struct metric_entry *one, const struct metric_entry *other);
+/** The same, unless one is the form in which remote write stores the other. An agent that changes
+ * its output leaves such a pair behind. */
+bool metric_list_clash_by_accident(const struct metric_entry *one,
+                                   const struct metric_entry *other);
 /** Write a warning about two such entries. */
 void metric_list_describe_clash(const struct metric_entry *one, const struct metric_entry *other,
                                 char text[METRIC_CLASH_SIZE]);

@@ -32,6 +32,7 @@ struct source {
     uint32_t request_count;
     /* Owned. The tag that each matcher means, or NULL if that is the matcher's own name. */
     char *tags[QUERY_TAGS_MAX];
+    struct source *also; /* The next source that has further samples of the current series. */
 };
 
 struct metric_reader {
@@ -44,9 +45,16 @@ struct metric_reader {
     struct job_request
         /* Owned. Copies of the first requests of all sources, while they are in flight. */
         *requests;
-    uint32_t merged_from, merged_to; /* The sources that are merged now. */
-    struct source *current;          /* The source of the current series, or NULL. */
-    bool has_checked;                /* The merged sources have been checked for clashes. */
+    uint32_t merged_from, merged_to;  /* The sources that are merged now. */
+    struct source *series;            /* The first source with samples of the current series. */
+    struct source *current;           /* The source of the latest row, or NULL. */
+    const struct metric_entry *entry; /* The one that has given the series its labels. */
+    /* Of the last sample that was returned. The source is NULL before the first of a series. */
+    const struct source *sampled;
+    int64_t sampled_ms;
+    uint64_t sampled_value;
+    bool has_changed, has_warned; /* The series has changed its source, or has got a warning. */
+    bool has_checked;             /* The merged sources have been checked for clashes. */
     bool is_requesting;
     struct job_request request; /* For a list of tags. */
     uint32_t work;
@@ -293,45 +301,64 @@ static uint32_t list_tags(struct source *source, struct tag list[TAG_COUNT_MAX +
     return count;
 }
 
-static int compare(struct source *one, struct source *other)
+static struct slice label_of(const struct metric_reader *reader, const struct source *source,
+                             struct slice tag, char converted[RANGE_NAME_CAPACITY])
 {
+    if (!metric_list_converts(reader->spec.scope, source->entry, reader->spec.labels))
+        return tag;
+    return (struct slice){converted, range_labels_put_classic(converted, 0, tag, false)};
+}
+
+/* The shards sort by the tags as they are stored. But a tag `if.name` of one field and `if_name` of
+ * another count as equal if they become the same label. */
+static int compare(const struct metric_reader *reader, struct source *one, struct source *other)
+{
+    char names[2][RANGE_NAME_CAPACITY];
     struct tag a[TAG_COUNT_MAX + 1], b[TAG_COUNT_MAX + 1];
     uint32_t a_count = list_tags(one, a), b_count = list_tags(other, b);
     int order = 0;
 
     for (uint32_t i = 0; order == 0 && i < a_count && i < b_count; i++) {
         order = slice_compare(a[i].name, b[i].name);
+        if (order != 0 && slice_equal(label_of(reader, one, a[i].name, names[0]),
+                                      label_of(reader, other, b[i].name, names[1])))
+            order = 0;
         if (order == 0)
             order = slice_compare(a[i].value, b[i].value);
     }
     return order != 0 ? order : (int)a_count - (int)b_count;
 }
 
-/* Warn if several fields of one name have series. All merged sources must be at their first
- * series. */
+static void warn_of_clash(const struct metric_reader *reader, const struct metric_entry *one,
+                          const struct metric_entry *other)
+{
+    char text[METRIC_CLASH_SIZE];
+
+    metric_list_describe_clash(one, other, text);
+    reader->finder.warner.warn(reader->finder.warner.arg, text);
+}
+
+/* All merged sources must be at their first series. */
 static void check_clashes(const struct metric_reader *reader)
 {
     const struct metric_entry *before = NULL;
-    char text[METRIC_CLASH_SIZE];
 
     for (uint32_t i = reader->merged_from; i < reader->merged_to; i++) {
         const struct source *source = &reader->sources[i];
 
         if (source->at == ROW_END)
             continue;
-        if (before != NULL && metric_list_clash(before, source->entry)) {
-            metric_list_describe_clash(before, source->entry, text);
-            reader->finder.warner.warn(reader->finder.warner.arg, text);
-        }
+        if (before != NULL && metric_list_clash_by_accident(before, source->entry))
+            warn_of_clash(reader, before, source->entry);
         before = source->entry;
     }
 }
 
-/* Make the source with the first series `current`, and skip that series in the other sources.
- * `current` is NULL if the merged sources have no more series. */
+/* List the sources that have the first series in `series`, which is NULL if the merged sources have
+ * no more. A field that several selectors match is listed once. */
 static enum err choose(struct metric_reader *reader, struct job_env *env, enum job_next *next)
 {
-    struct source *best = NULL;
+    struct source *best = NULL, *last = NULL;
 
     for (uint32_t i = reader->merged_from; i < reader->merged_to; i++) {
         struct source *source = &reader->sources[i];
@@ -343,11 +370,14 @@ static enum err choose(struct metric_reader *reader, struct job_env *env, enum j
             return err;
         if (source->at == ROW_END)
             continue;
+        source->also = NULL;
         order = best == NULL          ? -1
-                : reader->spec.newest ? compare(best, source)
-                                      : compare(source, best);
+                : reader->spec.newest ? compare(reader, best, source)
+                                      : compare(reader, source, best);
         if (order < 0) {
-            best = source;
+            best = last = source;
+        } else if (order == 0 && metric_list_clash(last->entry, source->entry)) {
+            last = last->also = source;
         } else if (order == 0) {
             row_reader_skip_group(source->rows);
             source->run.count = 0;
@@ -358,7 +388,7 @@ static enum err choose(struct metric_reader *reader, struct job_env *env, enum j
         check_clashes(reader);
     reader->has_checked = true;
     reader->work += SERIES_WORK * (reader->merged_to - reader->merged_from);
-    reader->current = best;
+    reader->series = best;
     return ERR_OK;
 }
 
@@ -391,7 +421,7 @@ static enum err advance_search(struct metric_reader *reader, struct job_env *env
         return request_together(reader, env, next);
     hand_out(reader, env);
     err = choose(reader, env, next);
-    if (err != ERR_OK || reader->current != NULL)
+    if (err != ERR_OK || reader->series != NULL)
         return err;
     if (reader->merged_to == reader->source_count)
         return begin_batch(reader, env, next);
@@ -404,7 +434,7 @@ static enum err advance_search(struct metric_reader *reader, struct job_env *env
  * identifies it. */
 static void check_origins(struct metric_reader *reader, const struct order_tags *tags)
 {
-    const struct metric_entry *entry = reader->current->entry;
+    const struct metric_entry *entry = reader->entry;
 
     for (uint32_t i = 0; i < reader->labels.count; i++) {
         struct tag label = reader->labels.labels[i];
@@ -436,23 +466,26 @@ static enum err next_series(struct metric_reader *reader, struct job_env *env, e
     const struct order_tags *tags;
     enum err err = ERR_OK;
 
-    reader->current = NULL;
-    while (err == ERR_OK && reader->current == NULL)
+    while (err == ERR_OK && reader->series == NULL)
         err = advance_search(reader, env, next);
     /* A response that has begun cannot restart, so it waits for the memory of its next batch. */
     if (err == ERR_BUSY && env->taken > 0 && reader->merged_to == 0 && reader->entry_at > 0)
         return end_step(JOB_PAUSE, next);
     if (err != ERR_OK)
         return err;
-    tags = row_reader_series_tags(reader->current->rows, 0);
-    range_labels_of(
-        reader->current->entry->name, tags->tags, tags->count,
-        metric_list_converts(reader->spec.scope, reader->current->entry, reader->spec.labels),
-        &reader->labels);
-    if (reader->spec.warner.warn == NULL && reader->current->entry->converts)
+    tags = row_reader_series_tags(reader->series->rows, 0);
+    reader->entry = reader->series->entry;
+    reader->sampled = NULL;
+    reader->has_changed = reader->has_warned = false;
+    range_labels_of(reader->entry->name, tags->tags, tags->count,
+                    metric_list_converts(reader->spec.scope, reader->entry, reader->spec.labels),
+                    &reader->labels);
+    if (reader->spec.warner.warn == NULL && reader->entry->converts)
         check_origins(reader, tags);
     return ERR_OK;
 }
+
+/* ---- Samples ------------------------------------------------------------------------------- */
 
 static uint64_t float_bits(const struct source *source)
 {
@@ -464,29 +497,84 @@ static uint64_t float_bits(const struct source *source)
     return float_to_bits(boolean->present[source->row] && boolean->bits[source->row] != 0);
 }
 
+static int64_t time_ms_of(const struct source *source)
+{
+    const int64_t unit_ns = NS_PER_MS, time_ns = source->run.times_ns[source->row];
+
+    return time_ns / unit_ns - (time_ns % unit_ns < 0);
+}
+
+/* Leave the latest row. Its source leaves the series too if that was its last one. */
+static enum err leave_row(struct metric_reader *reader, struct job_env *env, enum job_next *next)
+{
+    struct source *current = reader->current, **link = &reader->series;
+    enum err err = advance(current, env, next);
+
+    if (err != ERR_OK)
+        return err;
+    reader->current = NULL;
+    if (current->at == ROW_NEXT)
+        return ERR_OK;
+    while (*link != current)
+        link = &(*link)->also;
+    *link = current->also;
+    return ERR_OK;
+}
+
+static struct source *find_next_row(const struct metric_reader *reader)
+{
+    struct source *best = reader->series;
+
+    for (struct source *at = best->also; at != NULL; at = at->also) {
+        if (reader->spec.newest ? time_ms_of(at) > time_ms_of(best)
+                                : time_ms_of(at) < time_ms_of(best))
+            best = at;
+    }
+    return best;
+}
+
+/* Whether to return a sample whose source is not that of the last one. One field that follows
+ * another is an agent that has changed its output, but two that disagree at the same time, or that
+ * take turns, are more likely different things. */
+static bool follows(struct metric_reader *reader, const struct metric_sample *sample)
+{
+    bool is_same_time = sample->time_ms == reader->sampled_ms;
+
+    if (!reader->has_warned &&
+        (is_same_time ? sample->value != reader->sampled_value : reader->has_changed)) {
+        warn_of_clash(reader, reader->sampled->entry, reader->current->entry);
+        reader->has_warned = true;
+    }
+    reader->has_changed |= !is_same_time;
+    return !is_same_time && !reader->spec.newest;
+}
+
 enum err metric_reader_next(struct metric_reader *reader, struct job_env *env,
                             struct metric_sample *ret_sample, enum job_next *next)
 {
-    const int64_t unit_ns = NS_PER_MS;
-    enum err err = ERR_OK;
-    int64_t time_ns;
+    do {
+        enum err err = ERR_OK;
 
-    if (++reader->work > STEP_WORK) {
-        reader->work = 0;
-        return end_step(JOB_MORE, next);
-    }
-    if (reader->current != NULL)
-        err = advance(reader->current, env, next);
-    if (err == ERR_OK && (reader->current == NULL || reader->current->at != ROW_NEXT))
-        err = next_series(reader, env, next);
-    if (err != ERR_OK)
-        return err;
-    time_ns = reader->current->run.times_ns[reader->current->row];
-    *ret_sample = (struct metric_sample){
-        .labels = reader->current->at == ROW_FIRST ? &reader->labels : NULL,
-        .entry = reader->current->entry,
-        .time_ms = time_ns / unit_ns - (time_ns % unit_ns < 0),
-        .value = float_bits(reader->current),
-    };
+        if (++reader->work > STEP_WORK) {
+            reader->work = 0;
+            return end_step(JOB_MORE, next);
+        }
+        if (reader->current != NULL)
+            err = leave_row(reader, env, next);
+        if (err == ERR_OK && reader->series == NULL)
+            err = next_series(reader, env, next);
+        if (err != ERR_OK)
+            return err;
+        reader->current = find_next_row(reader);
+        *ret_sample =
+            (struct metric_sample){.labels = reader->sampled == NULL ? &reader->labels : NULL,
+                                   .entry = reader->entry,
+                                   .time_ms = time_ms_of(reader->current),
+                                   .value = float_bits(reader->current)};
+    } while (reader->sampled != NULL && reader->sampled != reader->current &&
+             !follows(reader, ret_sample));
+    reader->sampled = reader->current;
+    reader->sampled_ms = ret_sample->time_ms;
+    reader->sampled_value = ret_sample->value;
     return ERR_OK;
 }

@@ -3,9 +3,9 @@
  *
  *     schema --metric_finder.h--> fields --a row_reader.h for each of a batch--> merged by labels
  *
- * Each series is returned once. Fields with the same metric name are in the same batch, and a
- * series that several fields or selectors have comes only from the first entry of the list. If
- * several fields of one name have samples, the reader adds a warning.
+ * Each series is returned once. Fields with the same metric name are in the same batch, and the
+ * samples that they have for equal labels are merged by time. Within one millisecond, the first
+ * entry of the list wins. The reader warns if the fields seem to be different things.
  *
  * Series come in the sort order of Prometheus, applied to the tags as they are stored. With more
  * than one batch, they come name by name, which is the same order unless a label sorts before

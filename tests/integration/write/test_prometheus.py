@@ -167,6 +167,16 @@ def test_lines_appear_as_metrics(site):
     assert read(site, "lines", ("__table__", "=", "a"), ("__field__", "=", "b"))[0][1] == [(1, bits(2))]
 
 
+def test_a_series_that_has_changed_its_protocol_is_read_as_one(site):
+    now = int(time.time()) * 1000 - 10_000
+    assert write(site, "moved", [(labels("mem_used", host="a"), [(now, bits(1)), (now + 1, bits(2))])]).status == 204
+    site.nodes[0].write("/write?db=moved&precision=ms", f"mem,host=a used=2i {now + 1}\nmem,host=a used=3i {now + 2}")
+    assert read(site, "moved", named("mem_used")) == [
+        (labels("mem_used", host="a"), [(now + at, bits(at + 1)) for at in range(3)])]
+    assert federate(site, "moved", "mem_used").body.decode().splitlines()[1:] == [
+        f'mem_used{{host="a",instance=""}} 3 {now + 2}']
+
+
 def test_federate_gives_each_live_series_once(site):
     now = int(time.time()) * 1000 - 10_000
     assert write(site, "live", [

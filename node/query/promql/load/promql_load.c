@@ -28,17 +28,15 @@ struct promql_load {
     enum metric_labels spelling; /* The form of label names that the shards are to send. */
     struct bytes respelled;      /* The labels of the current series, as the query spells them. */
 
-    /* `seen` maps the labels of each series to its index in `set`, and `origins` has the field that
-     * the series came from. */
-    struct promql_index seen;
-    const struct metric_entry **origins; /* Owned. */
-    uint32_t origin_capacity;
+    struct promql_index seen; /* Maps the labels of each series to its index in `set`. */
 
     /* These are used if the shards compute the function. */
     struct metric_finder finder;
     struct metric_batch batch;
     const struct metric_entry *entry; /* The first of the fields that `rows` belongs to. */
     const struct metric_entry *last;  /* The last one that had rows. */
+    bool has_shared_name;             /* An earlier field of the current name has had rows. */
+    bool needs_samples;               /* Two fields have had the same series. */
     const struct columns *rows;       /* NULL: the next response is due. */
     uint32_t row;
     double *planes;          /* Owned. A buffer for one row, or NULL until the fields are known. */
@@ -179,7 +177,6 @@ void promql_load_free(struct promql_load *load, struct job_env *env)
     job_memory_free(&env->memory, load->planes);
     metric_batch_fini(&load->batch, env);
     metric_finder_fini(&load->finder, env);
-    job_memory_free(&env->memory, load->origins);
     promql_index_fini(&load->seen, &env->memory);
     promql_set_fini(&load->set);
     job_memory_refund(&env->memory, load->memory.used);
@@ -215,27 +212,6 @@ static enum err add_series(void *arg, struct slice labels, const double *values)
     return ERR_OK;
 }
 
-/* Find the index of a series in the set. For a new series, *ret_at is the set's count, and the
- * caller must add the series. */
-static enum err find_series(struct promql_load *load, struct slice labels, uint32_t *ret_at)
-{
-    enum err err = promql_index_find(&load->seen, &load->set, labels, ret_at);
-
-    if (err != ERR_OK || *ret_at < load->set.count)
-        return err;
-    if (*ret_at == load->origin_capacity) {
-        void *origins = job_memory_resize(load->account, load->origins, 2 * (uint64_t)*ret_at + 16,
-                                          sizeof(struct metric_entry *), what);
-
-        if (origins == NULL)
-            return load->account->refused;
-        load->origins = origins;
-        load->origin_capacity = 2 * *ret_at + 16;
-    }
-    load->origins[*ret_at] = load->entry;
-    return ERR_OK;
-}
-
 static void warn_of_duplicates(struct promql_load *load, struct slice labels)
 {
     struct slice name = promql_labels_get(labels, PROMQL_NAME_LABEL);
@@ -246,20 +222,20 @@ static void warn_of_duplicates(struct promql_load *load, struct slice labels)
                      (int)name.size, name.data);
 }
 
-/* Add a series unless the set has its labels already. As in metric_reader.h, a series that several
- * fields have comes from the first field. Series of one field whose tags are only spelled
+/* Add a series unless the set has its labels already. Series whose tags are only spelled
  * differently fill each other's gaps. */
 static enum err add_once(struct promql_load *load, struct slice labels, const double *values)
 {
     uint32_t at = 0;
-    enum err err = find_series(load, labels, &at);
+    enum err err = promql_index_find(&load->seen, &load->set, labels, &at);
 
     if (err != ERR_OK || at == load->set.count)
         return err != ERR_OK ? err : add_series(load, labels, values);
-    if (load->origins[at] == load->entry)
-        warn_of_duplicates(load, labels);
-    for (uint32_t step = 0; load->origins[at] == load->entry && step < load->set.grid.count;
-         step++) {
+    load->needs_samples = load->has_shared_name;
+    if (load->needs_samples)
+        return ERR_OK;
+    warn_of_duplicates(load, labels);
+    for (uint32_t step = 0; step < load->set.grid.count; step++) {
         if (range_is_stale(&load->set.series[at].values[step]))
             load->set.series[at].values[step] = values[step];
     }
@@ -354,7 +330,8 @@ static void check_clash(struct promql_load *load)
 {
     char text[METRIC_CLASH_SIZE];
 
-    if (load->last != NULL && metric_list_clash(load->last, load->entry)) {
+    load->has_shared_name = load->last != NULL && metric_list_clash(load->last, load->entry);
+    if (load->has_shared_name && metric_list_clash_by_accident(load->last, load->entry)) {
         metric_list_describe_clash(load->last, load->entry, text);
         warn(load->source->warnings, text);
     }
@@ -394,6 +371,22 @@ static enum err take_row(struct promql_load *load)
                               : add_once(load, labels, load->planes);
 }
 
+/* A function of a series in two fields does not follow from its results for each. So begin again
+ * with the samples, which the reader merges. */
+static enum err start_over_with_samples(struct promql_load *load, struct job_env *env)
+{
+    CHECK(load->fold == NULL);
+    load->has_shared_name = false;
+    load->rows = NULL;
+    metric_batch_fini(&load->batch, env);
+    load->batch = (struct metric_batch){0};
+    promql_index_fini(&load->seen, &env->memory);
+    promql_set_fini(&load->set);
+    promql_set_init(&load->set, &env->memory, load->spec.grid);
+    metric_add(METRIC_PROMQL_FETCHED, 1);
+    return open_reader(load, env);
+}
+
 /* Take in the rows that the shards have computed. ERR_END means that *next says how the step
  * ends. */
 static enum err take_computed(struct promql_load *load, struct job_env *env, enum job_next *next)
@@ -402,7 +395,7 @@ static enum err take_computed(struct promql_load *load, struct job_env *env, enu
 
     if (err == ERR_OK && load->planes == NULL)
         err = plan(load);
-    while (err == ERR_OK && load->cells < STEP_CELLS) {
+    while (err == ERR_OK && load->cells < STEP_CELLS && !load->needs_samples) {
         if (load->rows != NULL && load->row < load->rows->rows) {
             err = take_row(load);
             continue;
@@ -413,6 +406,8 @@ static enum err take_computed(struct promql_load *load, struct job_env *env, enu
         if (err == ERR_OK && load->rows != NULL && load->spec.expects_second)
             err = check_second(load);
     }
+    if (load->needs_samples)
+        return start_over_with_samples(load, env);
     if (err == ERR_END && *next == JOB_DONE && load->fold != NULL)
         return range_fold_results(load->fold, add_series, load);
     return err;
@@ -443,7 +438,7 @@ static enum err add_raw(struct promql_load *load, struct slice labels, uint32_t 
 {
     struct promql_series *series;
     uint32_t at = 0;
-    enum err err = find_series(load, labels, &at);
+    enum err err = promql_index_find(&load->seen, &load->set, labels, &at);
 
     if (err == ERR_OK && at < load->set.count)
         warn_of_duplicates(load, labels);

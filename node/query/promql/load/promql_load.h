@@ -7,7 +7,8 @@
  * of limits.query_time.
  *
  * Below LEVEL_RANGES, and for more than QUERY_STEPS_MAX steps, the shards send their samples
- * instead, and the load computes the function series by series. The results are the same.
+ * instead, and the load computes the function series by series. The results are the same. It
+ * also turns to the samples once the shards have returned the same series for two fields.
  *
  * Memory   The job's account.
  * Thread   The job's.

@@ -111,6 +111,34 @@ Test(promql_spelling, fields_never_share_a_name_in_silence)
     expect("count({__table__='oven', __name__!='oven_温度'})", "0 {} 4\n");
 }
 
+/* Remote write stores `moved_v` first. The agent then sends line protocol, and once both. */
+static const char moved[] = "moved_v,if_name=a value=10 -30000000000\n"
+                            "moved_v,if_name=a value=20 -20000000000\n"
+                            "moved,if.name=a v=20i -20000000000\n"
+                            "moved,if.name=a v=30i -10000000000\n"
+                            "moved,if.name=a v=40i 0\n"
+                            "moved,if.name=b v=1i 0\n";
+
+Test(promql_spelling, a_series_that_has_changed_its_protocol_is_one_series)
+{
+    query_rig_write(rig, "d", slice_from_text(moved));
+    expect("moved_v{if_name='a'}", "0 {__name__=\"moved_v\", if_name=\"a\"} 40\n");
+    expect("sum(moved_v)", "0 {} 41\n");
+    expect("count_over_time(moved_v[1m])", "0 {if_name=\"a\"} 4\n0 {if_name=\"b\"} 1\n");
+    expect("sum(avg_over_time(moved_v{if_name='a'}[1m]))", "0 {} 25\n");
+    expect("sum(moved_v offset 25s)", "0 {} 10\n");
+}
+
+Test(promql_spelling, sources_that_disagree_or_alternate_have_a_warning)
+{
+    query_rig_write(rig, "d", slice_from_text(moved));
+    query_rig_write(rig, "d",
+                    slice_from_text("moved_v,if_name=b value=2 0\n"
+                                    "moved_v,if_name=a value=35 -5000000000\n"));
+    expect_warning("sum(moved_v{if_name='b'})", "0 {} 2\n", "several fields");
+    expect_warning("sum(count_over_time(moved_v{if_name='a'}[1m]))", "0 {} 5\n", "several fields");
+}
+
 Test(promql_spelling, a_label_that_fits_several_tags_has_a_warning)
 {
     const char *warning = "__ is \"设备\" and \"车间\" of \"oven\"";
