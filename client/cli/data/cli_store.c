@@ -236,7 +236,7 @@ static MUST_CHECK enum err cli_dump_select(struct cli_dump *dump, struct millrac
 
 enum {
     SURVEY_MS = 500, /* The survey of a pipe reads what arrives within this time. */
-    /* Several files are all surveyed before the first is stored, up to this many bytes. */
+    /* Several files are all checked before the first is stored, up to this many bytes. */
     PREVIEW_SIZE = 8 << 20,
     COLUMNS_SHOWN = 40,
     COLUMNS_SHOWN_DRY = 2048,
@@ -260,12 +260,13 @@ struct store_run {
     uint64_t stored_rows, stored_points; /* Stored through the connections before `m`. */
     uint64_t rows, bad, lost, notes;
     uint64_t dry_points; /* The values that a dry run would store. */
-    uint64_t previewed;  /* The bytes that have been surveyed in advance. */
+    uint64_t previewed;  /* The bytes that have been checked in advance. */
     bool is_preview;     /* Files are only surveyed. */
     uint64_t bytes;      /* The size of the earlier files. */
     uint64_t started_ns;
     struct intake_options read;
-    struct intake *intake; /* Owned. For CSV and JSON. */
+    struct intake *intake;   /* Owned. For CSV and JSON. */
+    struct intake *surveyed; /* Owned: the one that has surveyed all files, or NULL. */
 
     /* The file that is being read. */
     const char *name;
@@ -610,6 +611,13 @@ static enum err store_row(void *ctx, const struct line *row, bool any_bytes)
 
 /* ---- Files --------------------------------------------------------------------------------- */
 
+static void drop_start(struct bytes *text, size_t size)
+{
+    text->size -= size;
+    if (size > 0)
+        memmove(text->data, text->data + size, text->size);
+}
+
 /* Store the complete records of the text, and leave the rest in it. */
 static int store_text(struct store_run *run, struct bytes *text, bool more)
 {
@@ -625,9 +633,7 @@ static int store_text(struct store_run *run, struct bytes *text, bool more)
                          err_detail());
     if (err != ERR_OK)
         return cli_failed(command, run->m, client_fail(run->m, err));
-    text->size -= used;
-    if (used > 0)
-        memmove(text->data, text->data + used, text->size);
+    drop_start(text, used);
     return CLI_OK;
 }
 
@@ -664,19 +670,32 @@ static enum err detect_format(struct store_run *run, struct source *source, stru
     return err;
 }
 
-/* Stop only for a missing option. Other errors are reported when the file has its turn. */
+/* Stop only for a missing option. Other errors are reported when the file has its turn. What
+ * follows a file that could not be checked is not checked either, since that may add tags. */
 static int preview_source(struct store_run *run, struct source *source)
 {
     struct bytes text = {0};
-    enum err read = detect_format(run, source, &text), err = ERR_END;
+    enum err read = detect_format(run, source, &text);
+    enum err err = run->format == CLI_ROW_LINE ? ERR_INVALID : ERR_OK;
+    bool checks = run->previewed < PREVIEW_SIZE;
 
-    if (run->format != CLI_ROW_LINE && (read == ERR_OK || read == ERR_END)) {
-        intake_begin(run->intake, run->format == CLI_ROW_JSONL);
-        err = intake_survey(run->intake, bytes_text(&text), read == ERR_OK);
+    run->previewed += text.size;
+    intake_begin(run->intake, run->format == CLI_ROW_JSONL);
+    while (err == ERR_OK && (read == ERR_OK || read == ERR_END)) {
+        size_t used = 0;
+
+        err = intake_survey(run->intake, bytes_text(&text), read == ERR_OK, checks, &used);
+        drop_start(&text, used);
+        checks &= used == 0 || err != ERR_OK;
+        cli_progress_show(run->bytes + source_bytes(source), 0);
+        if (err == ERR_OK)
+            read = source_read(source, &text);
     }
-    run->previewed += err == ERR_OK ? text.size : PREVIEW_SIZE;
+    if (err != ERR_END)
+        run->previewed = PREVIEW_SIZE;
+    run->bytes += source_bytes(source);
     bytes_fini(&text);
-    return err == ERR_CANCELED
+    return err == ERR_CANCELED && checks
                ? cli_error(run->options->command, CLI_USAGE, "%s: %s", run->name, err_detail())
                : CLI_OK;
 }
@@ -860,27 +879,41 @@ static int finish(struct store_run *run, int code)
     return code == CLI_OK && run->bad + run->lost + replaced > 0 ? CLI_FAILED : code;
 }
 
+static bool is_file(char *name)
+{
+    return strcmp(name, "-") != 0 && size_of(&name, 1) > 0 && access(name, R_OK) == 0;
+}
+
 /* Survey the files with an intake of their own. If they fail, that one stays for the summary. */
 static int preview(struct store_run *run, const struct intake_sink *sink, char **names, int count)
 {
-    struct intake *intake = run->intake, *trial = intake_new(&run->read, sink);
+    struct intake *intake = run->intake;
     int code = CLI_OK;
 
-    if (trial == NULL)
+    run->surveyed = intake_new(&run->read, sink);
+    if (run->surveyed == NULL)
         return cli_error(run->options->command, CLI_FAILED, "out of memory");
-    run->intake = trial;
+    run->intake = run->surveyed;
     run->is_preview = true;
-    for (int i = 0;
-         i < count && code == CLI_OK && run->previewed < PREVIEW_SIZE &&
-         strcmp(names[i], "-") != 0 && size_of(&names[i], 1) > 0 && access(names[i], R_OK) == 0;
-         i++) {
+    run->previewed = count > 1 ? 0 : PREVIEW_SIZE; /* A single file is checked in its turn. */
+    cli_progress_start("import (survey)", "rows", size_of(names, count));
+    for (int i = 0; i < count && code == CLI_OK; i++) {
         run->read.has_more_texts = i + 1 < count;
-        code = store_named(run, names[i]);
+        if (is_file(names[i]))
+            code = store_named(run, names[i]);
+        else
+            run->previewed = PREVIEW_SIZE;
     }
+    cli_progress_stop();
     run->is_preview = false;
-    run->intake = code == CLI_OK ? intake : trial;
-    intake_free(code == CLI_OK ? trial : intake);
-    return code;
+    run->bytes = 0;
+    if (code != CLI_OK) {
+        run->surveyed = intake;
+        return code;
+    }
+    run->intake = intake;
+    intake_use_survey(intake, run->surveyed);
+    return CLI_OK;
 }
 
 static int store_all(struct store_run *run, const struct intake_sink *sink, char **names, int count)
@@ -890,15 +923,16 @@ static int store_all(struct store_run *run, const struct intake_sink *sink, char
     if (!run->options->has_encoding)
         run->read.encoding = run->m->encoding;
     run->started_ns = clk_now_ns();
+    if (count > 0)
+        code = preview(run, sink, names, count);
     cli_progress_start(run->options->command, "rows", size_of(names, count));
     if (count == 0)
         code = store_named(run, "-");
-    if (count > 1)
-        code = preview(run, sink, names, count);
     for (int i = 0; i < count && code == CLI_OK; i++) {
         enum err err = switch_target(run, "");
 
         run->read.has_more_texts = i + 1 < count;
+        run->read.is_pipe = !is_file(names[i]);
         code = err == ERR_OK ? store_named(run, names[i])
                              : cli_failed(run->options->command, run->m, client_fail(run->m, err));
     }
@@ -934,6 +968,7 @@ int cli_store(const struct cli_store_options *options, char **names, int count)
         millrace_close(run->m); /* Every row was acknowledged, or its failure was reported. */
     }
     intake_free(run->intake);
+    intake_free(run->surveyed);
     pthread_mutex_destroy(&run->mutex);
     free(run);
     return code;

@@ -9,6 +9,8 @@
 #define INFINITY_BITS UINT64_C(0x7ff0000000000000)
 #define SIGN_BIT      (UINT64_C(1) << 63)
 
+enum { QUICK_SIZE_MAX = 24 }; /* A longer number may be too long to be read. */
+
 struct number {
     struct decimal decimal; /* It borrows the cell, or `plain`. */
     char plain[DECIMAL_SIZE_MAX];
@@ -122,12 +124,38 @@ bool cell_has_digit_first(struct slice text)
     return text.size > 0 && *text.data >= '0' && *text.data <= '9';
 }
 
+static size_t skip_digits(struct slice text, size_t at)
+{
+    while (at < text.size && text.data[at] >= '0' && text.data[at] <= '9')
+        at++;
+    return at;
+}
+
+/* A survey looks at each cell, so the usual numbers are not converted. CELL_TEXT: it is none. */
+static enum cell_look look_quickly(struct slice text)
+{
+    size_t first = text.size > 0 && *text.data == '-', mark = skip_digits(text, first);
+
+    if (mark == first || text.size > QUICK_SIZE_MAX)
+        return CELL_TEXT;
+    if (mark == text.size)
+        return CELL_WHOLE;
+    /* Three digits may follow a thousands separator. */
+    if (text.size == mark + 1 || text.size == mark + 4 || skip_digits(text, mark + 1) < text.size)
+        return CELL_TEXT;
+    return text.data[mark] == '.' ? CELL_POINT : text.data[mark] == ',' ? CELL_COMMA : CELL_TEXT;
+}
+
 enum cell_look cell_look(struct slice text)
 {
+    enum cell_look look = look_quickly(text);
     struct number number;
     uint64_t bits;
-    bool by_point = read_number(text, '.', &number);
+    bool by_point;
 
+    if (look != CELL_TEXT)
+        return look;
+    by_point = read_number(text, '.', &number);
     if (text.size > 0 && (memchr(text.data, '.', text.size) || memchr(text.data, ',', text.size))) {
         /* 192.168.100.200 is not a number, unless its column has other numbers. */
         if (read_number(text, ',', &number) && (by_point || number.decimal.fraction))

@@ -28,7 +28,8 @@ void draft_reset(struct draft *draft)
     for (uint32_t i = 0; i < draft->known.index.used; i++)
         draft->known.columns[i].is_tag |= draft->known.columns[i].was_tag;
     draft->lines_before += draft->line;
-    draft->line = 0;
+    draft->line = draft->surveyed_lines = 0;
+    draft->only_counts = draft->ours = false;
     draft_fold_clear(&draft->fold);
     draft->fold.is_paired = false;
     draft->orders = (struct date_order){0};
@@ -117,6 +118,9 @@ static const char *find_name(const char *const *options, size_t count, bool seen
     const char *found = NULL;
 
     for (size_t i = count; i-- > 0;) {
+        /* This runs for each value, and most names differ in their first letter. */
+        if (name.size > 0 && *name.data != '_' && (*name.data | 0x20) != (*options[i] | 0x20))
+            continue;
         if (is_path ? !is_path_of(name, options[i]) : !draft_is_named(name, options[i]))
             continue;
         found = options[i];
@@ -261,8 +265,24 @@ enum err draft_tag(struct draft *draft, struct slice name, struct slice value)
     return err == ERR_OK ? add_tag(draft, name, value) : err;
 }
 
-static void count_value(struct known_column *column, struct draft_value value)
+/* Count a value for the type of its column, unless a survey has done so. A string field goes on
+ * counting, which tells whether a later number is a reading or one of its texts. */
+static void count_value(const struct draft *draft, struct known_column *column,
+                        struct draft_value value)
 {
+    if (column->counted == KNOWN_UNSOUGHT) {
+        const struct known_column *same =
+            draft->counted != NULL ? known_find_same(draft->counted, column) : NULL;
+
+        column->counted = same != NULL ? KNOWN_WHOLLY : KNOWN_PARTLY;
+        column->vote = same != NULL ? same->vote : column->vote;
+    }
+    if (!draft->surveying && column->type != 0 && column->type != FIELD_STRING)
+        return;
+    if (((column->counted == KNOWN_WHOLLY && !draft->options->is_pipe) ||
+         (!draft->surveying && draft->line < draft->surveyed_lines)) &&
+        known_type(column) != 0)
+        return;
     if (value.form == DRAFT_QUOTED)
         vote_add_string(&column->vote, cell_trim(value.text));
     else
@@ -348,9 +368,11 @@ static enum err add_field(struct draft *draft, struct slice name, struct known_c
         err = known_find(&draft->known, draft->row.table, name, &column);
     if (err != ERR_OK)
         return err;
+    if (!is_stated)
+        count_value(draft, column, value);
+    if (draft->only_counts)
+        return ERR_OK;
     if (!is_stated) {
-        if (draft->surveying || known_type(column) == 0)
-            count_value(column, value);
         if (draft->surveying && !draft->ours)
             draft_rivals_value(draft, column, cell_trim(value.text));
         value.type = known_type(column);
@@ -509,32 +531,20 @@ static void note_loss(struct draft *draft, const struct line_field *field, struc
             quote(field->name).text, quote(text).text);
 }
 
-/* Warn if a number enters a field that was not declared a string, where no query can compute with
- * it. The type of a field cannot change, so its table has to be written again. */
-static void note_number(struct draft *draft, struct known_column *column, struct slice text)
+/* Whether a cell of a string field is a reading, with which no query could compute there. A number
+ * among many texts, an identifier, or one with a leading zero is a text like the others. */
+static bool is_reading(struct draft *draft, struct known_column *column, struct slice text)
 {
-    bool has_commas;
-
-    if (column->had_number || !cell_has_digit_first(text) || cell_look(text) < CELL_WHOLE)
-        return;
-    column->had_number = true;
-    if (vote_has_identifiers(&column->vote)) {
+    if (!cell_has_digit_first(text) || cell_look(text) < CELL_WHOLE)
+        return false;
+    if (vote_has_identifiers(&column->vote) && !column->had_number)
         draft_note(draft, DRAFT_COLUMN,
                    "column \"%s\": values such as \"%s\" look like identifiers, and are stored as "
                    "strings; the title NAME:float makes them numbers",
                    quote(column->name).text, quote(text).text);
-        return;
-    }
-    /* An export would have these strings beside floats with a decimal point. */
-    has_commas = draft->options->decimal == ',' || memchr(text.data, ',', text.size) != NULL;
-    draft_note(
-        draft, DRAFT_COLUMN,
-        "column \"%s\": \"%s\" is stored as a string, like the other values of its field; to "
-        "get numbers, %s",
-        quote(column->name).text, quote(text).text,
-        has_commas ? "delete the table, and import its files again with the title NAME:float"
-                   : "export the table as CSV, change \":string\" to \":float\" in this "
-                     "column's title, delete the table, and import that file");
+    column->had_number = true;
+    return field_type_is_number(vote_type(&column->vote)) &&
+           !(text.size > 1 && *text.data == '0' && cell_look(text) == CELL_WHOLE);
 }
 
 /* The type that a value has by its own syntax. No digit of an integer is lost. */
@@ -570,6 +580,7 @@ static enum err spill(struct draft *draft, uint32_t at, enum field_type type)
     struct draft_slot *slot = &draft->slots[at];
     struct known_column *column = slot->column;
     bool is_first = slot->spills == 0;
+    bool is_text = field->type == FIELD_STRING && slot->form == DRAFT_CELL;
     char name[NAME_SIZE_MAX + 16];
     size_t size = field->name.size;
     enum err err;
@@ -586,9 +597,11 @@ static enum err spill(struct draft *draft, uint32_t at, enum field_type type)
         return err;
     if (is_first && column->spills++ == 0)
         draft_note(draft, DRAFT_COLUMN,
-                   "column \"%s\": \"%s\" is not a valid %s; such values are kept in \"%s\"",
-                   quote(field->name).text, quote(field->text).text, field_type_name(field->type),
-                   quote(slot->column->name).text);
+                   "column \"%s\": \"%s\" %s %s; such values are kept in \"%s\"%s",
+                   quote(field->name).text, quote(field->text).text,
+                   is_text ? "is a number, but the field is a" : "is not a valid",
+                   field_type_name(field->type), quote(slot->column->name).text,
+                   is_text ? ", unless the title is NAME:string" : "");
     column->shown = field->type;
     field->name = slot->column->name;
     field->type = slot->column->type != 0 ? slot->column->type : type;
@@ -605,10 +618,10 @@ static enum err read_value(struct draft *draft, uint32_t at)
     char mark;
 
     if (field->type == FIELD_STRING && slot->form < DRAFT_BARE && slot->spills == 0) {
-        if (!slot->is_stated && !draft->ours)
-            note_number(draft, slot->column, text);
-        slot->is_read = true;
-        return ERR_OK;
+        slot->is_read = slot->is_stated || draft->ours || !is_reading(draft, slot->column, text) ||
+                        slot->form == DRAFT_QUOTED;
+        if (slot->is_read)
+            return ERR_OK;
     }
     mark = mark_of(draft, text, slot->form);
     if (mark == 0)
@@ -790,6 +803,8 @@ enum err draft_end(struct draft *draft)
     enum err err;
 
     draft->names.has_rows = true;
+    if (draft->only_counts)
+        return ERR_OK;
     if (draft->row.field_count == 0 && draft->ours)
         return err_set(ERR_INVALID, "the row has no field values");
     err = draft_time_resolve(draft);

@@ -4,7 +4,7 @@
  *     draft_begin()  draft_time()  draft_tag(), draft_field(), draft_column() ...  draft_end()
  *
  * Most files state neither types nor tags. A value has the type that its file states, or else that
- * of the table's field. A new field gets its type (vote.h) from the values that the survey saw
+ * of the table's field. A new field gets its type (vote.h) from the values that the surveys saw
  * (intake.h); for numbers, that is float. A column is a tag if its file, --tags or the table says
  * so. A value that does not fit its type (field_fit.h) *spills* into the field NAME_TYPE.
  * A row that exceeds the limits of a write reaches the sink in several pieces with the same tags
@@ -149,6 +149,7 @@ struct draft {
 
     /* The state of the import. */
     struct known known;
+    const struct known *counted; /* Borrowed: the columns by the survey of all files, or NULL. */
     struct repeats repeats, surveyed; /* The rows that were stored, and those of the survey. */
     uint64_t lines_before;            /* The lines of the earlier files. */
     uint64_t piece;                   /* Counts the pieces of rows. */
@@ -157,9 +158,11 @@ struct draft {
     struct draft_names names;
 
     /* The state of the file. */
-    bool surveying; /* Nothing is stored or reported. */
-    uint64_t line;  /* The line on which the record begins, counted from 1. */
-    char separator; /* The separator of a CSV file. */
+    bool surveying;          /* Nothing is stored or reported. */
+    bool only_counts;        /* The survey only counts values for their types. It ignores times. */
+    uint64_t surveyed_lines; /* The lines of its own survey, whose values have been counted. */
+    uint64_t line;           /* The line on which the record begins, counted from 1. */
+    char separator;          /* The separator of a CSV file. */
     bool saw_point, saw_comma;
     enum calendar_order dates;
     uint32_t topics; /* A bit for each topic that was reported. */

@@ -609,8 +609,11 @@ static enum err read_time(struct draft *draft, struct slice text)
 
 enum err draft_time(struct draft *draft, struct slice text)
 {
-    enum err err = read_time(draft, draft->time_text = cell_trim(text));
+    enum err err;
 
+    if (draft->only_counts)
+        return ERR_OK;
+    err = read_time(draft, draft->time_text = cell_trim(text));
     if (err != ERR_OK || !draft->surveying)
         return err;
     draft_rivals_row(draft);

@@ -110,6 +110,8 @@ static size_t cutter_csv(struct cutter *cutter, struct slice text, bool more, ch
 
 static size_t cutter_json(struct cutter *cutter, struct slice text, bool more)
 {
+    static const bool is_mark[256] = {
+        ['\n'] = true, ['"'] = true, ['\\'] = true, ['{'] = true, ['}'] = true};
     bool object = text.data[0] == '{';
 
     if (text.data[0] != '\0' && strchr(" \t\r\n,[]", text.data[0]) != NULL)
@@ -117,6 +119,8 @@ static size_t cutter_json(struct cutter *cutter, struct slice text, bool more)
     for (size_t at = cutter->seen; at < text.size; at++) {
         char c = text.data[at];
 
+        if (!is_mark[(uint8_t)c] && cutter->state != AT_ESCAPE)
+            continue;
         if (c == '\n' && (!object || cutter->state != AT_START))
             return cut(cutter, at);
         if (cutter->state == IN_QUOTES)
@@ -330,9 +334,8 @@ static bool find_layout(struct intake *intake, struct slice text, bool more)
 }
 
 /* Returns ERR_END if the text has no row yet, and will be passed again when it has grown. */
-static enum err survey(struct intake *intake, struct slice text, bool more)
+static enum err survey(struct intake *intake, struct slice text, bool more, size_t *ret_used)
 {
-    size_t used;
     enum err err;
 
     if (intake->stage == STAGE_NEW) {
@@ -342,9 +345,11 @@ static enum err survey(struct intake *intake, struct slice text, bool more)
         intake->time_count = intake->draft.summary.time_count;
         intake->stage = STAGE_SURVEY;
     }
-    err = read_records(intake, text, more, &used);
-    if (err == ERR_OK && more && used == 0)
+    err = read_records(intake, text, more, ret_used);
+    if (err == ERR_OK && more && *ret_used == 0)
         return ERR_END;
+    if (intake->draft.only_counts)
+        return err;
     if (err == ERR_OK)
         err = draft_time_check(&intake->draft);
     if (err != ERR_OK || more || intake->has_unread || intake->draft.options->has_more_texts)
@@ -360,12 +365,25 @@ static void report_survey(struct draft *draft)
         draft_note(draft, DRAFT_NAMES, "%s so far", err_detail());
 }
 
-enum err intake_survey(struct intake *intake, struct slice text, bool more)
+enum err intake_survey(struct intake *intake, struct slice text, bool more, bool checks,
+                       size_t *ret_used)
 {
-    enum err err = survey(intake, text, more);
+    enum err err;
 
+    *ret_used = 0;
+    intake->draft.only_counts |= !checks;
+    err = survey(intake, text, more, ret_used);
     intake->has_unread |= more;
-    return err == ERR_END ? ERR_OK : err;
+    if (err != ERR_OK)
+        return err == ERR_END ? ERR_OK : err;
+    intake->draft.only_counts = true;
+    /* An export states its types, or has the same one throughout. */
+    return intake->draft.ours || !more ? ERR_END : ERR_OK;
+}
+
+void intake_use_survey(struct intake *intake, const struct intake *surveyed)
+{
+    intake->draft.counted = &surveyed->draft.known;
 }
 
 enum err intake_feed(struct intake *intake, struct slice text, bool more, size_t *ret_used)
@@ -374,9 +392,10 @@ enum err intake_feed(struct intake *intake, struct slice text, bool more, size_t
 
     *ret_used = 0;
     if (intake->stage != STAGE_STORE) {
-        err = survey(intake, text, more);
+        err = survey(intake, text, more, &(size_t){0});
         if (err == ERR_END)
             return ERR_OK;
+        intake->draft.surveyed_lines = intake->draft.line;
         if (err == ERR_OK)
             intake->draft.summary.time_count = intake->time_count;
         repeats_clear(&intake->draft.surveyed);

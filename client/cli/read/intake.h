@@ -9,6 +9,9 @@
  * decimal separator, and the order of day and month. Input that is still ambiguous is rejected,
  * with a message that names the option to resolve it.
  *
+ * A meter may have had only error texts for a month, so the types of new fields need more than
+ * that. If the texts are files, another intake surveys all of them to their ends first.
+ *
  * One intake reads all texts of an import, so it notices rows that replace those of another text.
  * What it has understood is in its summary; notes are for what it skips or doubts.
  *
@@ -51,6 +54,7 @@ struct intake_options {
     const char *time_title;  /* --time as a whole, since a title may contain commas. */
     const char *time_format; /* It has passed time_format_check(). */
     const char *path;        /* Of the file that is being read, or NULL. */
+    bool is_pipe;            /* That file can be read only once. */
     bool has_more_texts;     /* Another file follows that one. */
     const char *zone;        /* The name that zone_set() was given. It overrides a title's zone. */
     int64_t unit_ns;         /* The unit of numeric timestamps. */
@@ -102,9 +106,18 @@ struct intake;
 struct intake *intake_new(const struct intake_options *options, const struct intake_sink *sink);
 void intake_free(struct intake *intake); /* NULL is allowed. */
 
-/** Survey the first piece of a text, after intake_begin(), so that a mistake in a later text shows
- * before the first is stored. Such an intake is not fed. Errors as for intake_feed(). */
-MUST_CHECK enum err intake_survey(struct intake *intake, struct slice text, bool more);
+/**
+ * Survey a text piece by piece, like intake_feed(), before any is stored. Such an intake is not
+ * fed.
+ *
+ * checks  The first piece is checked as it will be when it is stored, so that a mistake in a later
+ *         text shows early. Otherwise, and in all further pieces, the values are only counted.
+ * Errors  ERR_END: the rest of the text is not needed. Others as for intake_feed().
+ */
+MUST_CHECK enum err intake_survey(struct intake *intake, struct slice text, bool more, bool checks,
+                                  size_t *ret_used);
+/** Take the types of new fields from the intake of that survey, which is borrowed for good. */
+void intake_use_survey(struct intake *intake, const struct intake *surveyed);
 
 /** Set the error for a line that is not UTF-8, in any format. Returns ERR_INVALID. */
 enum err intake_reject_encoding(struct slice line);

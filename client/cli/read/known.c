@@ -97,6 +97,16 @@ enum err known_find(struct known *known, struct slice table, struct slice name,
     return ERR_OK;
 }
 
+const struct known_column *known_find_same(const struct known *other,
+                                           const struct known_column *column)
+{
+    struct slice key = {column->key, PREFIX_SIZE + column->table.size + column->name.size};
+    uint32_t number =
+        key_index_find(&other->index, other, key_of, key, key_hash(key.data, key.size));
+
+    return number == KEY_INDEX_NONE ? NULL : &other->columns[number];
+}
+
 enum field_type known_type(const struct known_column *column)
 {
     return column->type != 0 ? column->type : vote_type(&column->vote);

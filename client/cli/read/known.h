@@ -17,7 +17,8 @@ struct known_column {
     char *key;                /* Owned: the bytes of `table` and `name`, and a prefix. */
     struct slice table, name; /* They stay in place until the column is forgotten. */
     uint32_t next;    /* The column that was looked up after this one, which will likely recur. */
-    struct vote vote; /* The values that were seen while it had no type. */
+    struct vote vote; /* The values that were seen while it had no type, or was a string. */
+    enum { KNOWN_UNSOUGHT, KNOWN_PARTLY, KNOWN_WHOLLY } counted; /* By the survey of all files. */
     enum field_type type; /* The type of the table's field, or 0 until the site has been queried. */
     /* The table has a tag of this name. In the entry with an empty name, it means that the table's
      * tags have been fetched. */
@@ -27,7 +28,7 @@ struct known_column {
 
     /* For the summary. */
     bool was_tag;            /* A row has had a tag of this name. */
-    bool had_number;         /* The user has been told that it stores numbers as strings. */
+    bool had_number;         /* A number has met its string field. */
     enum field_type shown;   /* The type of its last value, or 0 if it has had none. */
     uint64_t values, spills; /* The values that were stored in it, and that did not fit its type. */
 };
@@ -50,6 +51,10 @@ MUST_CHECK enum err known_reserve(struct known *known);
 /** Find a column, or add a zeroed one. Errors: ERR_LIMIT if a name is too long, ERR_NO_MEMORY. */
 MUST_CHECK enum err known_find(struct known *known, struct slice table, struct slice name,
                                struct known_column **ret_column);
+
+/** The column of another `known` that has the same table and name, or NULL. */
+const struct known_column *known_find_same(const struct known *other,
+                                           const struct known_column *column);
 
 /** A number that no other column of this import has or had. */
 static inline uint64_t known_number(const struct known *known, const struct known_column *column)

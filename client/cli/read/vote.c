@@ -7,7 +7,8 @@
 
 static void add_width(struct vote *vote, struct slice text)
 {
-    bool is_same = text.size < UINT8_MAX && (vote->width == 0 || vote->width == text.size);
+    bool is_same = !vote->has_fraction && text.size < UINT8_MAX &&
+                   (vote->width == 0 || vote->width == text.size);
 
     vote->width = is_same ? (uint8_t)text.size : UINT8_MAX;
     vote->has_identifier |= is_same && field_fit_is_identifier(text);
@@ -88,7 +89,7 @@ void vote_add_string(struct vote *vote, struct slice text)
 
 static bool has_few_words(const struct vote *vote)
 {
-    bool repeat = (uint64_t)vote->words + vote->letter_codes >= 2u * vote->distinct;
+    bool repeat = vote->words + vote->letter_codes >= 2u * vote->distinct;
 
     return vote->distinct <= (repeat || vote->has_fraction ? VOTE_WORDS_MAX : VOTE_WORDS_FEW);
 }
@@ -97,7 +98,7 @@ static uint64_t count_against(const struct vote *vote)
 {
     bool are_silent = has_few_words(vote) && (vote->has_digits || vote->booleans > 0);
 
-    return (uint64_t)vote->codes + (are_silent ? 0 : vote->words) +
+    return vote->codes + (are_silent ? 0 : vote->words) +
            (are_silent && vote->has_fraction ? 0 : vote->letter_codes);
 }
 
@@ -108,7 +109,7 @@ bool vote_has_identifiers(const struct vote *vote)
 
 enum field_type vote_type(const struct vote *vote)
 {
-    uint64_t numbers = (uint64_t)vote->integers + vote->floats, against = count_against(vote);
+    uint64_t numbers = vote->integers + vote->floats, against = count_against(vote);
 
     if (vote_has_identifiers(vote))
         return FIELD_STRING;

@@ -30,9 +30,9 @@ enum { VOTE_WORDS_FEW = 4, VOTE_WORDS_MAX = 8 };
 
 /** A zeroed struct has seen no value. All members are private. */
 struct vote {
-    uint32_t integers, floats, booleans;
-    uint32_t words, codes;
-    uint32_t letter_codes;           /* The texts such as A12, which are either words or codes. */
+    uint64_t integers, floats, booleans;
+    uint64_t words, codes;
+    uint64_t letter_codes;           /* The texts such as A12, which are either words or codes. */
     uint16_t hashes[VOTE_WORDS_MAX]; /* Of the distinct words and letter codes. */
     uint8_t distinct;                /* Their number, up to VOTE_WORDS_MAX + 1. */
     uint8_t width; /* The bytes of each number and code; 0: there is none; UINT8_MAX: they vary. */

@@ -384,19 +384,40 @@ def test_words_do_not_outvote_numbers(site):
     assert fields(site, "faulty") == ['flow_string="I/O Timeout"'] * 3 + ["flow=1.25"]
 
 
-def test_the_note_on_numbers_in_a_string_field_says_how_to_convert_it(site):
+def test_a_string_field_keeps_no_readings_of_a_later_import(site):
     load = ("import", "--db", "texts", "--table", "t", "-")
-    assert "stored as a string" not in ok(site, *load, data=month(1, ["Bad"])).stderr
-    assert ok(site, *load, data=month(2, [1.25, 2])).stderr.count('change ":string" to ":float"') == 1
-    exported = ok(site, "export", "--db", "texts", "--table", "t", "--format", "csv").stdout
-    ok(site, "query", "--db", "texts", "DROP MEASUREMENT t")
-    ok(site, *load, data=exported.replace("flow:string", "flow:float"))
-    assert fields(site, "texts") == ['flow_string="Bad"', "flow=1.25", "flow=2"]
-
-
-def test_commas_and_identifiers_get_advice_that_keeps_their_values(site):
-    load = ("import", "--db", "advice", "--table", "t", "-")
     ok(site, *load, data=month(1, ["Bad"]))
-    assert "import its files again" in ok(site, *load, "--decimal", "comma", data=month(2, ["1.234"])).stderr
+    assert ok(site, *load, data=month(2, [1.25, 2])).stderr.count('kept in "flow_float"') == 1
+    ok(site, *load, "--decimal", "comma", data=month(3, ["1.234"]))
+    assert fields(site, "texts") == ['flow="Bad"', "flow_float=1.25", "flow_float=2", "flow_float=1234"]
     assert "look like identifiers" in ok(site, "import", "--db", "advice", "--table", "ids", "-",
                                          data=month(1, ["0316", "0998"])).stderr
+
+
+def readings(first, count, value):
+    return "".join(f"{1767225600 + second},{value}\n" for second in range(first, first + count))
+
+
+def types_of(site, database):
+    return ok(site, "export", "--db", database, "--format", "csv").stdout.partition("\n")[0]
+
+
+def test_readings_are_numbers_however_many_words_come_first(site, tmp_path):
+    """The words fill more than the first 4 MiB of the first file."""
+    words = "time,flow\n" + readings(0, 45000, "Pt Created" + " " * 90)
+    (tmp_path / "01.csv").write_text(words)
+    (tmp_path / "02.csv.gz").write_bytes(gzip.compress(("time,flow\n" + readings(45000, 2, 4.25)).encode()))
+    (tmp_path / "both.csv").write_text(words + readings(45000, 2, 4.25))
+    ok(site, "import", "--db", "files", "--table", "t", tmp_path / "01.csv", tmp_path / "02.csv.gz")
+    ok(site, "import", "--db", "file", "--table", "t", tmp_path / "both.csv")
+    assert types_of(site, "files") == types_of(site, "file") == "time,flow:float,flow_string:string"
+    ok(site, "import", "--db", "pipe", "--table", "t", data=words + readings(45000, 2, 4.25))
+    assert types_of(site, "pipe") == "time,flow:string,flow_float:float"
+
+
+def test_a_string_field_keeps_its_texts_but_no_readings(site):
+    ok(site, "write", "--db", "kept", data='t name="x",lot="x",flow="Bad",said="x" 1\n')
+    names = ["Ann", "Bo", "Cy", "Di", "Ed", "42"]
+    ok(site, "import", "--db", "kept", "--table", "t", data="time,name,lot,flow,said:string\n" + "".join(
+        f"{1767225600 + at},{name},031{at},{at},7\n" for at, name in enumerate(names)))
+    assert types_of(site, "kept") == "time,flow:string,flow_float:float,lot:string,name:string,said:string"

@@ -214,7 +214,7 @@ Test(intake, takes_csv_as_spreadsheets_save_it)
         {{.table = "old"},
          "time,host,n,f,s\n2026-01-31,7,9007199254740993.000000,1,007\n",
          "old,host=7 n=9007199254740993i,f=1,s=\"007\" 0\n",
-         "\"007\" is stored as a string"},
+         ""},
         {{.table = "old"},
          "time,host,s:string\n2026-01-31,7,007\n",
          "old,host=7 s=\"007\" 0\n",
