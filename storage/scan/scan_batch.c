@@ -9,9 +9,10 @@
 
 enum {
     CELL_SIZE = sizeof(uint64_t) + 1,
-    WIDE_COLUMNS = 1024, /* More tags and fields than this make a table wide. */
-    WIDE_FIELDS = 512,   /* The most fields in one batch of a wide table. */
-    SERIES_AHEAD = 1024, /* Series whose tags are looked up together. */
+    WIDE_COLUMNS = 1024,       /* More tags and fields than this make a table wide for changes. */
+    WIDE_CHANGED_FIELDS = 512, /* The most fields in one batch of its changes. */
+    WIDE_FIELDS = COLUMNS_MAX - 1 - TAG_COUNT_MAX, /* The same for its other pages. */
+    SERIES_AHEAD = 1024,                           /* Series whose tags are looked up together. */
 };
 
 void scan_batch_init(struct scan_batch *batch, const struct scan_decode *decode, scan_batch_cb take,
@@ -437,13 +438,26 @@ static enum err end_page(struct scan_batch *batch, int64_t time_ns)
 
 /* ---- Wide tables --------------------------------------------------------------------------- */
 
-/* Readers of changes cannot list the fields in advance, and must not get stuck at a table with more
- * columns than a result can have. Its batches hold one series each, and a share of its fields. */
+/* Readers of changes and of whole tables do not know the fields in advance, and must not get stuck
+ * at a table with more columns than a result can have. Its batches hold one series each. If even
+ * that has too many fields, consecutive batches have the same rows with a share of them. */
 static bool is_wide(const struct scan_batch *batch)
 {
-    return batch->decode->query->changes.on &&
-           batch->tags.count + shown_count(batch) > WIDE_COLUMNS;
+    const struct query *query = batch->decode->query;
+
+    if (query->changes.on)
+        return batch->tags.count + shown_count(batch) > WIDE_COLUMNS;
+    return query->page.on && query->field_count == 0 && query->limit == 0 &&
+           omits_empty_fields(batch);
 }
+
+/* The fields of one batch of a wide table. */
+struct share {
+    uint32_t count;
+    uint32_t fields[WIDE_FIELDS]; /* Their positions in the chunk. */
+    uint32_t places[WIDE_FIELDS]; /* Their columns, or 0, which is that of the time. */
+    struct columns_names names;
+};
 
 /* How many of the rows, at least one, fill a batch. */
 static uint32_t wide_rows(const struct scan_batch *batch, const struct scan_chunk *chunk,
@@ -480,56 +494,80 @@ static enum err put_wide_tags(struct scan_batch *batch)
     return err;
 }
 
-/* Add a row if it has any of the WIDE_FIELDS fields from `first` on. `places` are their columns. */
+static bool has_share(const struct scan_chunk *chunk, uint32_t row, const struct share *share)
+{
+    for (uint32_t i = 0; i < share->count; i++) {
+        if (chunk->fields[share->fields[i]].present[row])
+            return true;
+    }
+    return false;
+}
+
 static enum err put_wide_row(struct scan_batch *batch, const struct scan_chunk *chunk, uint32_t row,
-                             uint32_t first, uint32_t *places)
+                             struct share *share)
 {
     struct columns *columns = &batch->columns;
-    bool begun = false;
-    enum err err = ERR_OK;
+    enum err err = columns_row(columns);
 
-    for (uint32_t i = 0; i < WIDE_FIELDS && first + i < chunk->field_count && err == ERR_OK; i++) {
-        const struct scan_values *values = &chunk->fields[first + i];
+    if (err != ERR_OK)
+        return err;
+    columns_set(columns, 0, (uint64_t)chunk->times_ns[row]);
+    err = put_wide_tags(batch);
+    for (uint32_t i = 0; i < share->count && err == ERR_OK; i++) {
+        const struct scan_values *values = &chunk->fields[share->fields[i]];
         const struct scan_column *column = &batch->decode->columns[values->column];
         uint64_t bits = values->bits[row];
 
         if (!values->present[row])
             continue;
-        if (!begun && (err = columns_row(columns)) == ERR_OK) {
-            columns_set(columns, 0, (uint64_t)chunk->times_ns[row]);
-            err = put_wide_tags(batch);
-            begun = true;
-        }
-        if (err == ERR_OK && places[i] == 0) /* Column 0 is the time. */
-            err = columns_column(columns, column->name, COLUMN_FIELD, column->type, &places[i]);
+        if (share->places[i] == 0)
+            err = columns_column_among(columns, &share->names, column->name, COLUMN_FIELD,
+                                       column->type, &share->places[i]);
         if (err == ERR_OK && values->text != NULL)
-            err = columns_set_string(columns, places[i], values->text + (uint32_t)bits,
+            err = columns_set_string(columns, share->places[i], values->text + (uint32_t)bits,
                                      (size_t)(bits >> 32));
         else if (err == ERR_OK)
-            columns_set(columns, places[i], bits);
+            columns_set(columns, share->places[i], bits);
     }
     return err;
+}
+
+/* Changes are written elsewhere as they come, so they have no row without a value. Other readers
+ * get all rows in each batch, which lets them join the shares again. */
+static enum err put_share(struct scan_batch *batch, const struct scan_chunk *chunk, uint32_t start,
+                          uint32_t rows, struct share *share)
+{
+    uint32_t at = 0;
+    enum err err;
+
+    columns_fini(&batch->columns);
+    err = columns_column(&batch->columns, (struct slice){"time", 4}, COLUMN_TIME, FIELD_INT, &at);
+    for (uint32_t row = start; row < start + rows && err == ERR_OK; row++) {
+        if (!batch->decode->query->changes.on || has_share(chunk, row, share))
+            err = put_wide_row(batch, chunk, row, share);
+    }
+    batch->size = (size_t)batch->columns.rows * batch->columns.count * CELL_SIZE;
+    for (uint32_t i = 0; i < batch->columns.count; i++)
+        batch->size += batch->columns.columns[i].text.size;
+    return err == ERR_OK ? scan_batch_flush(batch) : err;
 }
 
 static enum err put_wide(struct scan_batch *batch, const struct scan_chunk *chunk, uint32_t start,
                          uint32_t *rows)
 {
+    uint32_t most = batch->decode->query->changes.on ? WIDE_CHANGED_FIELDS : WIDE_FIELDS;
     enum err err = scan_batch_flush(batch);
 
     *rows = batch->page_left > 0 ? wide_rows(batch, chunk, start, *rows) : 1;
-    for (uint32_t first = 0; first < chunk->field_count && err == ERR_OK; first += WIDE_FIELDS) {
-        uint32_t places[WIDE_FIELDS] = {0}, at = 0;
+    for (uint32_t field = 0; field < chunk->field_count && err == ERR_OK;) {
+        struct share share = {0};
 
-        columns_fini(&batch->columns);
-        err =
-            columns_column(&batch->columns, (struct slice){"time", 4}, COLUMN_TIME, FIELD_INT, &at);
-        for (uint32_t row = start; row < start + *rows && err == ERR_OK; row++)
-            err = put_wide_row(batch, chunk, row, first, places);
-        batch->size = (size_t)batch->columns.rows * batch->columns.count * CELL_SIZE;
-        for (uint32_t i = 0; i < batch->columns.count; i++)
-            batch->size += batch->columns.columns[i].text.size;
-        if (err == ERR_OK)
-            err = scan_batch_flush(batch);
+        for (; field < chunk->field_count && share.count < most; field++) {
+            if (memchr(chunk->fields[field].present + start, 1, *rows) != NULL)
+                share.fields[share.count++] = field;
+        }
+        if (share.count > 0)
+            err = put_share(batch, chunk, start, *rows, &share);
     }
     return err;
 }

@@ -3,7 +3,8 @@
  *
  * A batch has the time, then tags, then fields. It starts with all tags and fields known so far,
  * and with the tags of the next thousand series. A new field is appended. A new tag starts a new
- * batch, since tags are before fields.
+ * batch, since tags are before fields. The pages of a table with too many fields have batches of
+ * one series each, with the fields that its rows have.
  *
  * Thread   The scan's.
  */

@@ -7,7 +7,8 @@ from .tools import require
 
 
 @pytest.mark.long
-@pytest.mark.parametrize("file", ["test_parquet.py", "test_parquet_model.py", "test_arrow_libraries.py"])
+@pytest.mark.parametrize("file", ["test_parquet.py", "test_parquet_model.py", "test_arrow_libraries.py",
+                                  "test_types_model.py"])
 def test_built_package(tmp_path, file):
     """The cases for S3 need a server, and are left to test_wheels.py."""
     require("arrow", ARROW_PYTHON)

@@ -52,7 +52,6 @@ static void try_schema(const uint8_t *data, size_t size)
 {
     struct cli_schema schema = {0};
     struct meta_state state;
-    struct bytes wide = {0};
     uint8_t *bytes = malloc(size);
     uint32_t crc = crc32c(0, data + 8, size - 8);
     enum err err;
@@ -65,14 +64,11 @@ static void try_schema(const uint8_t *data, size_t size)
         return;
     }
     err = cli_schema_decode(&schema, bytes, size);
-    if (err == ERR_OK)
-        cli_schema_wide_tables(&schema, slice_from_text("default"), 0, &wide);
     if (meta_decode(bytes, size, &state) == ERR_OK) {
         CHECK(err == ERR_OK);
         expect_same(&state, &schema);
         meta_state_fini(&state);
     }
-    bytes_fini(&wide);
     cli_schema_fini(&schema);
 }
 

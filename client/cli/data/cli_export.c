@@ -13,7 +13,6 @@
 
 #include "client/cli/common/cli_progress.h"
 #include "client/cli/common/cli_select.h"
-#include "client/cli/data/cli_influxql.h"
 #include "client/cli/data/cli_typo.h"
 #include "client/cli/output/cli_file.h"
 #include "client/cli/output/cli_rows.h"
@@ -22,110 +21,6 @@
 #include "storage/base/bytes.h"
 #include "storage/base/clk.h"
 #include "storage/query/query.h"
-
-/* ---- Wide tables ----------------------------------------------------------------------------- */
-
-/*
- * Splits the fields of tables that are too wide for one result into batches.
- *
- * A result has at most COLUMNS_MAX columns, but a table may have more fields. Such a table is read
- * in several passes, each of which names the next QUERY_FIELDS_MAX of its fields.
- *
- * Memory    The names of all fields of the database.
- */
-
-/* A zeroed struct knows no wide table. */
-struct cli_wide {
-    /* Owned: for each wide table its name, its fields and "", each with a NUL. */
-    struct bytes names;
-    const char *fields[QUERY_FIELDS_MAX]; /* The current batch. */
-};
-
-/* A result also has a column for the time, and one for each tag. */
-enum { NARROW_FIELDS_MAX = COLUMNS_MAX - 1 - TAG_COUNT_MAX };
-
-static void put_name(struct bytes *names, struct slice name)
-{
-    bytes_put(names, name.data, name.size);
-    bytes_put_u8(names, 0);
-}
-
-/* Read the rest of a series of SHOW FIELD KEYS, and keep it if the table is wide. */
-static void read_table(struct cli_wide *wide, struct slice table, struct reader *items)
-{
-    size_t start = wide->names.size, cells = 0;
-    struct slice previous = {"", 0};
-    struct statement_item item;
-
-    put_name(&wide->names, table);
-    for (struct reader next = *items;
-         statement_get_item(&next, &item) == ERR_OK && item.kind != STATEMENT_SERIES;
-         *items = next) {
-        /* A row is a name and a type. A name with several types is listed for each. */
-        if (item.kind == FIELD_STRING && cells++ % 2 == 0 && !slice_equal(item.text, previous)) {
-            put_name(&wide->names, item.text);
-            previous = item.text;
-        }
-    }
-    bytes_put_u8(&wide->names, 0);
-    if (cells / 2 <= NARROW_FIELDS_MAX)
-        wide->names.size = start;
-}
-
-/* Find the wide tables of the client's database. If the site cannot list its fields within
- * `timeout_ms`, none is known, and a query of one fails with MILLRACE_LIMIT. */
-static void cli_wide_load(struct cli_wide *wide, struct millrace *m, uint32_t timeout_ms)
-{
-    struct bytes answer = {0};
-    struct statement_item item;
-    enum err err = cli_influxql_fetch(m, "SHOW FIELD KEYS",
-                                      &(struct millrace_query){.timeout_ms = timeout_ms}, &answer);
-    struct reader items = reader_on(answer.data, answer.size);
-
-    while (err == ERR_OK && statement_get_item(&items, &item) == ERR_OK)
-        if (item.kind == STATEMENT_SERIES)
-            read_table(wide, item.name, &items);
-    bytes_fini(&answer);
-}
-
-static const char *next_name(const char *name)
-{
-    return name + strlen(name) + 1;
-}
-
-/* The first field of a table. NULL: it is not wide. */
-static const char *find_fields(const struct cli_wide *wide, const char *table)
-{
-    for (size_t at = 0; at < wide->names.size;) {
-        const char *start = (const char *)wide->names.data, *name = start + at;
-
-        if (strcmp(name, table) == 0)
-            return next_name(name);
-        while (*name != '\0')
-            name = next_name(name);
-        at = (size_t)(name + 1 - start);
-    }
-    return NULL;
-}
-
-/* Set the fields of `query` for pass number `pass` over its table, from 0. An ordinary table has
- * one pass, which names no fields. False: there is no such pass. */
-static bool cli_wide_pass(struct cli_wide *wide, size_t pass, struct millrace_query *query)
-{
-    const char *name = find_fields(wide, query->table);
-
-    query->fields = wide->fields;
-    query->field_count = 0;
-    if (name == NULL)
-        return pass == 0;
-    for (size_t i = 0; *name != '\0' && query->field_count < QUERY_FIELDS_MAX;
-         i++, name = next_name(name))
-        if (i >= pass * QUERY_FIELDS_MAX)
-            wide->fields[query->field_count++] = name;
-    return query->field_count > 0;
-}
-
-/* ---- The export ------------------------------------------------------------------------------ */
 
 static const char usage[] =
     "millrace export [options] [FILE|-]     export a database as text that millrace import reads\n"
@@ -179,12 +74,12 @@ struct export
     struct millrace *m;           /* Either this is open, */
     struct cli_reader *reader;    /* or this. */
     struct continuity continuity; /* All tables must come from the same site. */
-    struct cli_wide wide;
     struct cli_row_printer printer;
     struct cli_rows parts;
     uint64_t rows, started_ns;
     bool progress;  /* Show the progress on the terminal. */
     bool no_memory; /* The export ended early, because there was no memory. */
+    bool has_gaps;  /* A table has failed. */
 };
 
 /* ---- A site or a backup -------------------------------------------------------------------- */
@@ -194,10 +89,10 @@ static const char *database_of(const struct export *export)
     return export->select.connect.database ? export->select.connect.database : "default";
 }
 
-/* For a backup, the code only tells success from failure, and err_detail() has the reason. */
+/* For a backup, err_detail() has the reason. */
 static enum millrace_code code_of(enum err err)
 {
-    return err == ERR_OK ? MILLRACE_OK : MILLRACE_INVALID;
+    return (enum millrace_code)err_public(err);
 }
 
 static int failed(const struct export *export, enum millrace_code code)
@@ -222,6 +117,13 @@ static enum millrace_code query_source(const struct export *export,
 {
     return export->backup ? code_of(export->backups->query(export->reader, query, ret_result))
                           : millrace_query(export->m, query, ret_result);
+}
+
+static enum millrace_code scan_source(struct export *export, millrace_part_cb on_part)
+{
+    return export->backup
+               ? code_of(export->backups->scan(export->reader, &export->query, on_part, export))
+               : query_scan(export->m, &export->continuity, &export->query, on_part, export);
 }
 
 /* ---- Rows ---------------------------------------------------------------------------------- */
@@ -261,16 +163,10 @@ static enum millrace_code expect_tags(struct export *export)
     return MILLRACE_OK;
 }
 
-/* The newest value of each field shows its name and its type. */
-static enum millrace_code expect_fields(struct export *export, struct millrace_query newest)
+static int expect_fields_of(void *ctx, const struct millrace_result *result)
 {
-    struct millrace_result *result;
-    enum millrace_code code;
+    struct export *export = ctx;
 
-    newest.agg = "last";
-    code = query_source(export, &newest, &result);
-    if (code != MILLRACE_OK)
-        return code;
     for (size_t column = 0; column < millrace_result_columns(result); column++) {
         const char *name = millrace_result_name(result, column);
 
@@ -279,6 +175,22 @@ static enum millrace_code expect_fields(struct export *export, struct millrace_q
                                   (enum field_type)millrace_result_type(result, column)))
             export->no_memory = true;
     }
+    return export->no_memory;
+}
+
+/* The newest value of each field shows its name and its type. If those are too many for a result,
+ * only a scan can list them. */
+static enum millrace_code expect_fields(struct export *export)
+{
+    struct millrace_query newest = export->query;
+    struct millrace_result *result;
+    enum millrace_code code;
+
+    newest.agg = "last";
+    code = query_source(export, &newest, &result);
+    if (code != MILLRACE_OK)
+        return code == MILLRACE_LIMIT ? scan_source(export, expect_fields_of) : code;
+    (void)expect_fields_of(export, result);
     millrace_result_free(result);
     return MILLRACE_OK;
 }
@@ -287,16 +199,16 @@ static enum millrace_code scan_table(struct export *export)
 {
     bool is_csv = export->printer.format == CLI_ROW_CSV;
     enum millrace_code got = is_csv ? expect_tags(export) : MILLRACE_OK;
-    struct millrace_query query = export->query;
 
-    for (size_t i = 0; is_csv && got == MILLRACE_OK && cli_wide_pass(&export->wide, i, &query); i++)
-        got = expect_fields(export, query);
-    for (size_t i = 0;
-         got == MILLRACE_OK && !export->no_memory && cli_wide_pass(&export->wide, i, &query); i++)
-        got = export->backup
-                  ? code_of(export->backups->scan(export->reader, &query, take_part, export))
-                  : query_scan(export->m, &export->continuity, &query, take_part, export);
-    return got;
+    if (is_csv && got == MILLRACE_OK)
+        got = expect_fields(export);
+    return got == MILLRACE_OK && !export->no_memory ? scan_source(export, take_part) : got;
+}
+
+/* Whether the other tables may well be read after this error. */
+static bool concerns_one_table(enum millrace_code code)
+{
+    return code == MILLRACE_LIMIT || code == MILLRACE_TYPE_CONFLICT || code == MILLRACE_CORRUPT;
 }
 
 static int export_table(struct export *export, const char *table)
@@ -313,7 +225,11 @@ static int export_table(struct export *export, const char *table)
                          export->path ? export->path : "standard output", strerror(errno));
     if (got == MILLRACE_OK && export->select.table && export->rows == 0 && !export->backup)
         cli_typo_note("export", export->m, &export->query, NULL, false);
-    return got == MILLRACE_OK ? CLI_OK : failed(export, got);
+    if (!concerns_one_table(got))
+        return got == MILLRACE_OK ? CLI_OK : failed(export, got);
+    export->has_gaps = true;
+    return cli_error("export", CLI_OK, "table \"%s\" is incomplete: %s", table,
+                     export->backup ? err_detail() : millrace_last_error(export->m));
 }
 
 /* Export the table that was asked for, or all of them. */
@@ -349,7 +265,7 @@ static int export_tables(struct export *export, const struct millrace_result *ta
     if (code == CLI_OK && printed == 0)
         return cli_error("export", CLI_FAILED, "database \"%s\" has no table \"%s\"", database,
                          export->select.table);
-    return code;
+    return export->has_gaps ? CLI_FAILED : code;
 }
 
 static int export_all(struct export *export)
@@ -365,12 +281,6 @@ static int export_all(struct export *export)
     if (got != MILLRACE_OK)
         return failed(export, got);
     export->continuity.allows_rollback = true;
-    if (export->backup)
-        export->backups->wide_tables(export->reader, NARROW_FIELDS_MAX, &export->wide.names);
-    else
-        cli_wide_load(&export->wide, export->m, export->query.again_ms);
-    if (export->wide.names.failed) /* A query of a wide table then fails. */
-        bytes_fini(&export->wide.names);
     if (export->progress)
         cli_progress_start("export", "rows", 0);
     (void)fputs(export->printer.array ? "[" : "", export->printer.out);
@@ -453,7 +363,6 @@ static int run(struct export *export)
     }
     code = name_unsaid(export, code);
     cli_row_fini(&export->printer);
-    bytes_fini(&export->wide.names);
     cli_rows_fini(&export->parts);
     if (export->backup)
         export->backups->close(export->reader);

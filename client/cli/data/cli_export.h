@@ -10,7 +10,6 @@
 #define CLIENT_CLI_DATA_CLI_EXPORT_H
 
 #include "client/millrace.h"
-#include "storage/base/bytes.h"
 #include "storage/base/err.h"
 
 struct cli_reader;
@@ -25,9 +24,6 @@ struct cli_export_backups {
     /* Like millrace_scan(). */
     enum err (*scan)(struct cli_reader *reader, const struct millrace_query *query,
                      millrace_part_cb on_part, void *ctx);
-    /* For each table with more than `fields_max` fields, append its name, their names in ascending
-     * order, and an empty name, each with a NUL. */
-    void (*wide_tables)(struct cli_reader *reader, size_t fields_max, struct bytes *out);
 };
 
 /** Run the command, whose name is argv[0]. Returns an exit code. */

@@ -345,24 +345,19 @@ static enum err scan_backup(struct cli_reader *reader, const struct millrace_que
     struct query *query = NULL;
     enum err err = query_make_in(reader->storage.text, from, &query);
 
-    if (err == ERR_OK)
-        err = scan_shards(reader, &(struct sink){.query = query, .on_part = on_part, .ctx = ctx});
+    if (err != ERR_OK)
+        return err;
+    /* Only a page can have any number of fields. This one has no limit on its size. */
+    query->page = (struct query_page){.on = true, .series_last = UINT32_MAX};
+    err = scan_shards(reader, &(struct sink){.query = query, .on_part = on_part, .ctx = ctx});
     free(query);
     return err;
 }
 
-static void list_wide_tables(struct cli_reader *reader, size_t fields_max, struct bytes *out)
-{
-    cli_schema_wide_tables(&reader->schema, policy_storage_name(&reader->storage), fields_max, out);
-}
-
 int cli_reader_export(int argc, char **argv)
 {
-    static const struct cli_export_backups backups = {.open = open_backup,
-                                                      .close = close_backup,
-                                                      .query = query_backup,
-                                                      .scan = scan_backup,
-                                                      .wide_tables = list_wide_tables};
+    static const struct cli_export_backups backups = {
+        .open = open_backup, .close = close_backup, .query = query_backup, .scan = scan_backup};
 
     return cli_export_run(argc, argv, &backups);
 }

@@ -25,10 +25,6 @@ struct database {
     bool is_dropped, is_policy;
 };
 
-struct field {
-    struct slice table_key, name;
-};
-
 static struct database *databases_of(const struct cli_schema *schema, size_t *ret_count)
 {
     *ret_count = schema->databases.size / sizeof(struct database);
@@ -70,8 +66,8 @@ static struct policy_list list_of(const struct cli_schema *schema)
 
 static enum err check_memory(const struct cli_schema *schema)
 {
-    return schema->entries.failed || schema->databases.failed || schema->fields.failed
-               ? err_set(ERR_NO_MEMORY, "no memory for the backup's databases and fields")
+    return schema->entries.failed || schema->databases.failed
+               ? err_set(ERR_NO_MEMORY, "no memory for the backup's databases")
                : ERR_OK;
 }
 
@@ -85,7 +81,6 @@ void cli_schema_fini(struct cli_schema *schema)
     }
     bytes_fini(&schema->entries);
     bytes_fini(&schema->databases);
-    bytes_fini(&schema->fields);
     free(schema->saved);
     *schema = (struct cli_schema){0};
 }
@@ -109,15 +104,6 @@ static void get_database(struct cli_schema *schema, struct reader *reader, uint3
     bytes_put(&schema->databases, &database, sizeof database);
 }
 
-static void get_field(struct cli_schema *schema, struct reader *reader)
-{
-    struct field field = {.table_key = reader_slice(reader, KEY_SIZE_MAX)};
-
-    field.name = reader_slice(reader, NAME_SIZE_MAX);
-    (void)reader_u8(reader); /* The type. */
-    bytes_put(&schema->fields, &field, sizeof field);
-}
-
 enum err cli_schema_decode(struct cli_schema *schema, uint8_t *bytes, size_t size)
 {
     struct reader reader = reader_on(bytes, size);
@@ -136,8 +122,6 @@ enum err cli_schema_decode(struct cli_schema *schema, uint8_t *bytes, size_t siz
         (void)reader_slice(&reader, META_FILE_MAX);
     for (uint32_t left = reader_u32(&reader); left > 0 && !reader.bad; left--)
         get_database(schema, &reader, version);
-    for (uint32_t left = reader_u32(&reader); left > 0 && !reader.bad; left--)
-        get_field(schema, &reader);
     return reader.bad ? err_set(ERR_CORRUPT, "the databases in " META_FILE " are corrupt")
                       : check_memory(schema);
 }
@@ -194,18 +178,15 @@ static enum err apply_database(struct cli_schema *schema, struct slice body)
     return ERR_OK;
 }
 
+/* The first field of a database creates it. */
 static enum err apply_fields(struct cli_schema *schema, struct slice body)
 {
     struct message_declare *message = malloc(sizeof *message);
     enum err err = message != NULL ? message_get_declare(body.data, body.size, message)
                                    : err_set(ERR_NO_MEMORY, "no memory for a table's fields");
 
-    if (err == ERR_OK) {
+    if (err == ERR_OK)
         (void)find_or_add(schema, database_map_name(message->table_key));
-        for (uint32_t i = 0; i < message->count; i++)
-            bytes_put(&schema->fields, &(struct field){message->table_key, message->fields[i].name},
-                      sizeof(struct field));
-    }
     free(message);
     return err;
 }
@@ -281,53 +262,4 @@ enum err cli_schema_resolve(const struct cli_schema *schema, struct slice name,
         return refuse_name(schema, name);
     *ret_drop = database->drop;
     return ERR_OK;
-}
-
-static int compare_fields(const void *left, const void *right)
-{
-    const struct field *a = left, *b = right;
-    int order = slice_compare(a->table_key, b->table_key);
-
-    return order != 0 ? order : slice_compare(a->name, b->name);
-}
-
-static void put_name(struct bytes *out, struct slice name)
-{
-    bytes_put(out, name.data, name.size);
-    bytes_put_u8(out, 0);
-}
-
-static void put_if_wide(const struct field *fields, size_t count, struct slice storage,
-                        size_t fields_max, struct bytes *out)
-{
-    struct reader key = reader_on(fields->table_key.data, fields->table_key.size);
-    size_t start = out->size, distinct = 0;
-
-    if (!slice_equal(reader_slice(&key, NAME_SIZE_MAX), storage))
-        return;
-    put_name(out, reader_slice(&key, NAME_SIZE_MAX));
-    for (size_t i = 0; i < count; i++) {
-        if (i > 0 && slice_equal(fields[i].name, fields[i - 1].name))
-            continue;
-        put_name(out, fields[i].name);
-        distinct++;
-    }
-    bytes_put_u8(out, 0);
-    if (distinct <= fields_max)
-        out->size = start;
-}
-
-void cli_schema_wide_tables(struct cli_schema *schema, struct slice storage, size_t fields_max,
-                            struct bytes *out)
-{
-    struct field *all = (void *)schema->fields.data;
-    size_t count = schema->fields.size / sizeof *all;
-
-    if (count > 0)
-        qsort(all, count, sizeof *all, compare_fields);
-    for (size_t first = 0, end = 0; first < count; first = end) {
-        while (end < count && slice_equal(all[end].table_key, all[first].table_key))
-            end++;
-        put_if_wide(all + first, end - first, storage, fields_max, out);
-    }
 }

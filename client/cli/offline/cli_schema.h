@@ -1,8 +1,7 @@
 /*
- * cli_schema.h - the databases and field names of a backup: those of meta.mrc, and then the changes
- * in the meta group's log.
+ * cli_schema.h - the databases of a backup: those of meta.mrc, and then the changes in the meta
+ * group's log.
  *
- * LIMITS   A field stays listed after it was dropped, which costs an export an empty column.
  * Memory   It keeps meta.mrc and the log entries that it has used, and its names borrow from them.
  * Thread   One.
  */
@@ -19,8 +18,8 @@ struct cli_schema {
     uint64_t applied;  /* The last log index that it covers. */
     uint64_t drop_max; /* The number of the last drop. */
     uint32_t level;
-    uint8_t *saved;                          /* Owned: meta.mrc. */
-    struct bytes entries, databases, fields; /* Owned arrays. */
+    uint8_t *saved;                  /* Owned: meta.mrc. */
+    struct bytes entries, databases; /* Owned arrays. */
 };
 
 /** Read meta.mrc, if there is one, into an empty schema. Call cli_schema_fini() in any case.
@@ -37,9 +36,5 @@ void cli_schema_fini(struct cli_schema *schema);
  * drop of that name. ERR_NOT_FOUND lists the names that exist; ERR_INVALID. */
 MUST_CHECK enum err cli_schema_resolve(const struct cli_schema *schema, struct slice name,
                                        struct policy_storage *ret_storage, uint64_t *ret_drop);
-
-/** Append the wide tables that are stored under a name, as struct cli_export_backups describes. */
-void cli_schema_wide_tables(struct cli_schema *schema, struct slice storage, size_t fields_max,
-                            struct bytes *out);
 
 #endif

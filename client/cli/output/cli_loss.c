@@ -81,6 +81,11 @@ static enum err count_table(struct loss *loss, const struct query *query)
     other.agg = QUERY_COUNT;
     other.every_ns = NS_PER_S * NARROWS * NARROWS * NARROWS;
     err = query_fetch(&loss->requester, &other, &loss->result);
+    if (err == ERR_LIMIT && other.field_count == 0) { /* There are too many to count each. */
+        other.row_field = true;
+        other.fields[other.field_count++] = QUERY_ROW_FIELD;
+        err = query_fetch(&loss->requester, &other, &loss->result);
+    }
     if (err != ERR_OK || loss->result.columns.count < 2)
         return err;
     rows = rows_at_least(&loss->result);

@@ -189,12 +189,16 @@ bool cli_row_expect_tag(struct cli_row_printer *printer, struct slice name)
     return true;
 }
 
-static uint32_t find_column(const struct cli_row_printer *printer, struct slice name,
+/* Fields mostly come in the order of the columns, so the search begins after its last result. */
+static uint32_t find_column(struct cli_row_printer *printer, struct slice name,
                             enum field_type type)
 {
-    for (uint32_t i = 0; i < printer->column_count; i++)
-        if (printer->columns[i].type == type && compare(&printer->columns[i].name, name) == 0)
-            return i;
+    for (uint32_t tried = 0; tried < printer->column_count; tried++) {
+        uint32_t at = printer->found = (printer->found + 1) % printer->column_count;
+
+        if (printer->columns[at].type == type && compare(&printer->columns[at].name, name) == 0)
+            return at;
+    }
     return NO_PLACE;
 }
 

@@ -88,6 +88,7 @@ struct cli_row_printer {
     uint32_t tag_count;
     struct cli_row_column *columns; /* Owned. */
     uint32_t column_count, column_capacity;
+    uint32_t found;    /* The column that was last looked up. */
     uint32_t *places;  /* Owned. The column of each field; UINT32_MAX: it has none. */
     uint32_t *cells;   /* Owned. The row's cell for each column; UINT32_MAX: it has none. */
     bool headed;       /* The header was printed, and still has all columns. */

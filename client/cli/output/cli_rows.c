@@ -70,7 +70,7 @@ static bool print_row(struct cli_rows *rows, struct cli_row_printer *printer, st
 {
     size_t columns = millrace_result_columns(part);
     struct tag tags[TAG_COUNT_MAX];
-    uint32_t field = 0;
+    uint32_t field = 0, values = 0;
 
     for (size_t column = 0; column < columns; column++) {
         const char *name = millrace_result_name(part, column);
@@ -88,12 +88,14 @@ static bool print_row(struct cli_rows *rows, struct cli_row_printer *printer, st
             break;
         default:
             rows->cells[field++] = present ? cell_of(&value) : (struct cli_row_cell){0};
+            values += present;
             break;
         }
     }
     row.tags = tags;
     row.cells = rows->cells;
-    return cli_row_print(printer, &row);
+    /* A part of a wide table may have none of a row's fields. */
+    return values == 0 || cli_row_print(printer, &row);
 }
 
 bool cli_rows_print(struct cli_rows *rows, struct cli_row_printer *printer, const char *database,

@@ -72,11 +72,20 @@ class Archive:
 
     def _scan(self, table: bytes, on_part: Callable[[Part], None], span: Span | None = None, tag: bytes = b"",
               value: bytes = b"") -> None:
+        held: list[Part] = []  # The next part may have further fields of the same rows.
+
         def deliver(_: bytes, rows: int, columns: list[RawColumn]) -> None:
             if rows:
-                on_part(Part(table, rows, columns))
+                part = Part(table, rows, columns)
+                if held and held[0].join(part):
+                    return
+                if held:
+                    on_part(held.pop())
+                held.append(part)
 
         self._client._call(_native.scan, table, tag, value, *((span.first, span.last + 1) if span else (0, 0)), deliver)
+        if held:
+            on_part(held.pop())
 
     def _read_site(self, partition: Partition, spans: list[Span], sink: _Sink) -> None:
         table, value, _ = partition

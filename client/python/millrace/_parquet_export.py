@@ -15,13 +15,15 @@ import os
 import re
 import secrets
 import time
+from collections.abc import Callable
 
 from . import _native
 from ._client import Client
-from ._errors import DeniedError, LimitError, UnavailableError
+from ._errors import DeniedError, Error, LimitError, UnavailableError
 from ._parquet_archive import Archive
 from ._parquet_file import Counts, Part, RawColumn
-from ._parquet_layout import DAY_NS, FLOAT, HOUR_NS, STRING, TAG, Column, ExportError, Partition, Span, State, digest
+from ._parquet_layout import (DAY_NS, FLOAT, HOUR_NS, STRING, TAG, Column, ExportError, Partition, Span, State, digest,
+                              to_text)
 from ._parquet_pruning import Pruning
 from ._parquet_target import COMMIT, STATE, Target
 
@@ -36,6 +38,7 @@ class Report:
     values: int = 0
     warnings: list[str] = dataclasses.field(default_factory=list)  # Each is about rows that the files lack.
     notes: list[str] = dataclasses.field(default_factory=list)  # These do not affect the exit code.
+    failures: dict[bytes, str] = dataclasses.field(default_factory=dict)  # The tables that could not be exported.
 
 
 class _LostHistory(ExportError):
@@ -188,11 +191,11 @@ class Pass:
                 self._pruning.written[partition.table].update(hours.values())
         if not self._retention[1]:  # Under a size limit, nothing is erased anyway.
             for table in sorted(state.tables if verify or state.must_match else {table for table, _, _ in changed}):
-                self._pruning.advance(table)
+                self._try(table, self._pruning.advance, table)
         archive.save_state()
         empty_days = {table: archive.empty_days(table) for table in state.tables if verify or state.must_match}
         for partition, hours in sorted(changed.items()):
-            archive.merge(partition, _join_hours(hours))
+            self._try(partition.table, archive.merge, partition, _join_hours(hours))
         self._compact(set(changed))
         if state.has_nan_markers:
             self._remove_nan_markers()
@@ -201,19 +204,30 @@ class Pass:
             # deliver all rows again.
             watch = None if is_first else self._resume_feed()
             for table in sorted(state.tables):
-                self._verify(table, watch)
-                self._report_lost_files(table, empty_days[table])
+                self._try(table, self._verify, table, watch)
+                self._try(table, self._report_lost_files, table, empty_days[table])
         if verify or is_first:
             self._add_notes()
         self._target.check_owner()
-        if self._commit(feed) and not is_first:
-            self._report.warnings.append("retention has removed rows before they were exported: export more often")
-        # After an interruption, the feed has returned to its saved position, so the next pass repeats this one.
-        state.is_complete |= _native.feed_state(feed)[1] == interruptions
-        state.must_match = False
+        if not self._report.failures:  # Otherwise, the next pass has to get the same changes again.
+            if self._commit(feed) and not is_first:
+                self._report.warnings.append("retention has removed rows before they were exported: export more often")
+            # After an interruption, the feed has returned to its saved position, so the next pass repeats this one.
+            state.is_complete |= _native.feed_state(feed)[1] == interruptions
+            state.must_match = False
         archive.save_state()
         return dataclasses.replace(self._report, written=archive.written, removed=archive.removed,
                                    values=archive.values)
+
+    def _try(self, table: bytes, work: Callable[..., None], *arguments: object) -> None:
+        """Do some work for a table, unless it has failed. A table that the site cannot read stops no other."""
+        try:
+            if table not in self._report.failures:
+                work(*arguments)
+        except Error as error:
+            if error.code not in ("limit", "type conflict", "corrupt"):
+                raise
+            self._report.failures[table] = f'table "{to_text(table)}" is not up to date: {error}'
 
     def _find_typos(self) -> list[str]:
         tables = self._state.tables

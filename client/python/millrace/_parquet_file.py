@@ -84,6 +84,16 @@ class Part:
         self.columns = {Column(name, kind, type_): (valid, values, text)
                         for name, kind, type_, valid, values, text in columns if kind != TIME and 1 in valid}
 
+    def join(self, other: "Part") -> bool:
+        """Take the fields of the next part of a scan, if it has the same rows."""
+        def tags(part: Part) -> dict[Column, object]:
+            return {column: data for column, data in part.columns.items() if column.kind == TAG}
+
+        if not self.times.equals(other.times) or tags(self) != tags(other):
+            return False
+        self.columns |= other.columns
+        return True
+
     def _valid(self, column: Column) -> Any:
         return pa.Array.from_buffers(pa.uint8(), self.rows, [None, pa.py_buffer(self.columns[column][0])])
 

@@ -97,12 +97,12 @@ def _run_pass(options: argparse.Namespace, target: "Target", verify: bool) -> in
     target.recover()
     with _connect(options) as client:
         report = Pass(client, target).run(verify)
-    for text in report.warnings + report.notes:
+    for text in [*report.failures.values(), *report.warnings, *report.notes]:
         _say(text)
     if report.written or report.removed or options.every is None:
         print(f"files written: {report.written}, removed: {report.removed}; values written: {report.values}",
               flush=True)
-    return 3 if report.warnings else 0
+    return 1 if report.failures else 3 if report.warnings else 0
 
 
 def _persist(options: argparse.Namespace, work: Callable[[], _T], has_logged_in: bool = True) -> _T:

@@ -13,7 +13,8 @@
  *     store the new filter --> SUBSCRIBE new, UNSUBSCRIBE new --> SUBSCRIBE new, UNSUBSCRIBE old
  *
  * NATS, which has only MQTT 3.1.1, would lose a message that way: one that it has accepted before
- * the new filter, and not yet delivered for the old one. With that version, the old filter *drains*:
+ * the new filter, and not yet delivered for the old one. With that version, the old filter
+ * *drains*:
  *
  *     store the new filter --> SUBSCRIBE new --> wait half a second --> UNSUBSCRIBE old
  *

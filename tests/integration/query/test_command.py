@@ -93,9 +93,9 @@ def test_nobody_is_prompted_without_both_terminals_or_with_yes(site):
         assert on_terminal(site, "db " + line)[0] == 0
 
 
-def test_rows_that_cannot_be_counted_are_deleted_all_the_same(site):
+def test_rows_are_counted_even_if_their_fields_cannot_be(site):
     write(site, "wide", [f"t f{i % 500}=1 {i * 2**21}" for i in range(800)])  # Too many cells for an aggregate.
-    assert "cannot count the rows" in must(site, "delete --db wide --table t --all").stderr
+    assert "800 rows will be deleted" in must(site, "delete --db wide --table t --all").stderr
     assert rows(site, "--db wide --table t") == []
 
 
