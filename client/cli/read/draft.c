@@ -533,8 +533,10 @@ static void note_loss(struct draft *draft, const struct line_field *field, struc
 
 /* Whether a cell of a string field is a reading, with which no query could compute there. A number
  * among many texts, an identifier, or one with a leading zero is a text like the others. */
-static bool is_reading(struct draft *draft, struct known_column *column, struct slice text)
+static bool is_reading(struct draft *draft, const struct draft_slot *slot, struct slice text)
 {
+    struct known_column *column = slot->column;
+
     if (!cell_has_digit_first(text) || cell_look(text) < CELL_WHOLE)
         return false;
     if (vote_has_identifiers(&column->vote) && !column->had_number)
@@ -542,8 +544,13 @@ static bool is_reading(struct draft *draft, struct known_column *column, struct 
                    "column \"%s\": values such as \"%s\" look like identifiers, and are stored as "
                    "strings; the title NAME:float makes them numbers",
                    quote(column->name).text, quote(text).text);
+    else if (slot->form == DRAFT_QUOTED && !column->had_number)
+        draft_note(draft, DRAFT_COLUMN,
+                   "column \"%s\": \"%s\" is stored as a string, because it is in quotes and its "
+                   "field is not numeric; to get numbers, remove the quotes",
+                   quote(column->name).text, quote(text).text);
     column->had_number = true;
-    return field_type_is_number(vote_type(&column->vote)) &&
+    return slot->form != DRAFT_QUOTED && field_type_is_number(vote_type(&column->vote)) &&
            !(text.size > 1 && *text.data == '0' && cell_look(text) == CELL_WHOLE);
 }
 
@@ -618,8 +625,7 @@ static enum err read_value(struct draft *draft, uint32_t at)
     char mark;
 
     if (field->type == FIELD_STRING && slot->form < DRAFT_BARE && slot->spills == 0) {
-        slot->is_read = slot->is_stated || draft->ours || !is_reading(draft, slot->column, text) ||
-                        slot->form == DRAFT_QUOTED;
+        slot->is_read = slot->is_stated || draft->ours || !is_reading(draft, slot, text);
         if (slot->is_read)
             return ERR_OK;
     }

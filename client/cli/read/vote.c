@@ -3,6 +3,8 @@
 #include "client/cli/read/cell.h"
 #include "client/common/formats/field_fit.h"
 
+enum { STRAY_SHARE = 10000 }; /* One in so many readings may be garbled. */
+
 /* ---- Counting ------------------------------------------------------------------------------ */
 
 static void add_width(struct vote *vote, struct slice text)
@@ -11,7 +13,7 @@ static void add_width(struct vote *vote, struct slice text)
                    (vote->width == 0 || vote->width == text.size);
 
     vote->width = is_same ? (uint8_t)text.size : UINT8_MAX;
-    vote->has_identifier |= is_same && field_fit_is_identifier(text);
+    vote->identifiers += is_same && field_fit_is_identifier(text);
 }
 
 static void add_distinct(struct vote *vote, struct slice text)
@@ -104,7 +106,8 @@ static uint64_t count_against(const struct vote *vote)
 
 bool vote_has_identifiers(const struct vote *vote)
 {
-    return vote->has_identifier && vote->width != UINT8_MAX && !vote->has_fraction;
+    return vote->identifiers > (vote->integers + vote->floats) / STRAY_SHARE &&
+           vote->width != UINT8_MAX && !vote->has_fraction;
 }
 
 enum field_type vote_type(const struct vote *vote)
@@ -113,7 +116,7 @@ enum field_type vote_type(const struct vote *vote)
 
     if (vote_has_identifiers(vote))
         return FIELD_STRING;
-    if (numbers > 0 && numbers >= against && (vote->has_digits || numbers >= vote->booleans))
+    if (numbers > 0 && numbers >= against && (vote->has_fraction || numbers >= vote->booleans))
         return vote->floats > 0 ? FIELD_FLOAT : FIELD_INT;
     if (vote->booleans > 0 && vote->booleans >= against)
         return FIELD_BOOL;

@@ -6,10 +6,10 @@
  * names have many. The first of these rules that applies decides:
  *
  *   1. Identifiers are strings: all numbers and codes have one width, none has a decimal separator,
- *      and one is written like 0316, 1E5A or 24E001 (field_fit.h).
+ *      and more than one in 10,000 is written like 0316, 1E5A or 24E001 (field_fit.h).
  *   2. Numbers, and then booleans, win unless more texts vote against them. *Words* do not vote if
  *      they are few. *Codes* always do. A code is a text that begins with a digit, such as 1.2.3.
- *      Among whole numbers, so is one such as A12.
+ *      Among whole numbers, so is one such as A12. More booleans beat only whole numbers.
  *   3. Anything else is a string.
  *
  * Up to VOTE_WORDS_FEW distinct words are few. So are up to VOTE_WORDS_MAX if they occur twice on
@@ -17,7 +17,7 @@
  * because one name is 42.
  *
  * Missing values and quoted numbers do not vote. NaN and Inf are numbers, but too weak to silence
- * words or to beat more booleans, since pandas writes NaN for any missing value.
+ * words, since pandas writes NaN for any missing value.
  *
  * Thread    The caller's.
  */
@@ -31,14 +31,14 @@ enum { VOTE_WORDS_FEW = 4, VOTE_WORDS_MAX = 8 };
 /** A zeroed struct has seen no value. All members are private. */
 struct vote {
     uint64_t integers, floats, booleans;
-    uint64_t words, codes;
+    uint64_t words, codes, identifiers;
     uint64_t letter_codes;           /* The texts such as A12, which are either words or codes. */
     uint16_t hashes[VOTE_WORDS_MAX]; /* Of the distinct words and letter codes. */
     uint8_t distinct;                /* Their number, up to VOTE_WORDS_MAX + 1. */
     uint8_t width; /* The bytes of each number and code; 0: there is none; UINT8_MAX: they vary. */
     bool has_digits;   /* A number was written with digits. */
     bool has_fraction; /* A number had a decimal separator. */
-    bool has_identifier, has_quoted;
+    bool has_quoted;
 };
 
 /** Count a trimmed value whose appearance tells its type. With `is_integer`, its format makes

@@ -125,6 +125,7 @@ bool field_fit_decimal(const struct decimal *decimal, enum field_type type, uint
 bool field_fit_is_identifier(struct slice text)
 {
     bool has_letter = false;
+    struct decimal decimal;
 
     if (text.size < IDENTIFIER_SIZE_MIN || text.data[0] < '0' || text.data[0] > '9')
         return false;
@@ -137,5 +138,7 @@ bool field_fit_is_identifier(struct slice text)
             return false;
         has_letter = true;
     }
-    return text.data[0] == '0' || has_letter;
+    /* People write 1e10, whereas lots and codes have capitals. */
+    return text.data[0] == '0' ||
+           (has_letter && !(memchr(text.data, 'e', text.size) && field_fit_read(text, &decimal)));
 }

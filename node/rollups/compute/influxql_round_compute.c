@@ -68,13 +68,14 @@ static enum err begin_step(struct round *round, struct job_env *env)
     if (err != ERR_OK)
         return err;
     compute->statement.kind = INFLUXQL_SELECT;
+    compute->loss.code = ERR_OK;
     compute->range =
         rollup_windows_step(&query->progress.pending, &query->parsed.windows, compute->width);
     DCHECK(query->report.ran);
     DCHECK(compute->range.from_ns >= query->progress.horizon_ns);
     compute->pin =
         (struct influxql_pin){stored->source,       stored->target, compute->range.from_ns,
-                              compute->range.to_ns, has_table,      &current(round)->report.error};
+                              compute->range.to_ns, has_table,      &compute->loss};
     rollup_tables_choose(&compute->chosen, &query->parsed, env->schema);
     compute->site = (struct influxql_site){.databases = env->schema->databases,
                                            .count = env->schema->database_count};
@@ -145,6 +146,10 @@ static enum err finish_step(struct round *round, struct job_env *env)
     uint64_t windows = step_windows(round);
 
     end_step(compute, env);
+    if (compute->loss.code != ERR_OK) { /* How many rows that affects is not known. */
+        query->report.rejected++;
+        query->report.rejection = compute->loss;
+    }
     if (rollup_tables_advance(&compute->chosen)) {
         compute->state = COMPUTE_NEXT;
         return ERR_OK;

@@ -92,6 +92,7 @@ struct round_compute {
     /* Planning changes the syntax tree, so each step parses its own. */
     struct influxql_statement statement;
     struct influxql_pin pin;
+    struct err_note loss; /* Why the step leaves out or rounds values, if it does. */
     struct influxql_site site;
     struct influxql_response response; /* Used only to collect warnings. */
     struct influxql_job with;

@@ -131,7 +131,7 @@ static void check_rounding(const struct influxql_plan *plan, const struct points
             const struct job_field *field = influxql_plan_field(input, plan->tables[t]);
 
             if (field != NULL && field->type != input->type) {
-                warn_of_type(plan->with, input, plan->tables[t]->name, "may be rounded");
+                warn_of_type(plan->with, input, plan->tables[t]->name, "may be rounded or capped");
                 return;
             }
         }

@@ -158,7 +158,7 @@ const struct job_field *influxql_plan_field(const struct influxql_input *input,
                                             const struct job_table *table);
 
 /** Warn if the plan leaves out the values of a table because another type has won, and set
- * `converts`. A continuous query gets an error instead. */
+ * `converts`. A continuous query reports a loss instead. */
 void influxql_plan_check_types(struct influxql_plan *plan);
 
 /** The marker field that ends an input's values in a table, or NULL. A marker field has none. */

@@ -5,6 +5,7 @@
 #include "node/query/metric_names/metric_reader.h"
 #include "node/query/promql/series/promql_index.h"
 #include "storage/base/check.h"
+#include "storage/base/integers.h"
 #include "storage/base/metric.h"
 #include "storage/range/range_fold.h"
 #include "storage/range/range_row.h"
@@ -35,9 +36,10 @@ struct promql_load {
     struct metric_batch batch;
     const struct metric_entry *entry; /* The first of the fields that `rows` belongs to. */
     const struct metric_entry *last;  /* The last one that had rows. */
-    bool has_shared_name;             /* An earlier field of the current name has had rows. */
-    bool needs_samples;               /* Two fields have had the same series. */
-    const struct columns *rows;       /* NULL: the next response is due. */
+    /* If fields share a name, a first pass finds out whether they also share a series. */
+    struct query probe;
+    enum { PROBE_NOT_BEGUN, PROBE_RUNNING, PROBE_FOUND, PROBE_DONE } probing;
+    const struct columns *rows; /* NULL: the next response is due. */
     uint32_t row;
     double *planes;          /* Owned. A buffer for one row, or NULL until the fields are known. */
     struct range_fold *fold; /* Owned. NULL: the shards do not aggregate. */
@@ -231,9 +233,6 @@ static enum err add_once(struct promql_load *load, struct slice labels, const do
 
     if (err != ERR_OK || at == load->set.count)
         return err != ERR_OK ? err : add_series(load, labels, values);
-    load->needs_samples = load->has_shared_name;
-    if (load->needs_samples)
-        return ERR_OK;
     warn_of_duplicates(load, labels);
     for (uint32_t step = 0; step < load->set.grid.count; step++) {
         if (range_is_stale(&load->set.series[at].values[step]))
@@ -267,8 +266,8 @@ static enum range_aggregation aggregation_of(const struct promql_load_spec *spec
     return fits ? aggregation : RANGE_FOLD_NONE;
 }
 
-/* Whether two fields may have the same series, or two metrics may collide once the function has
- * dropped their names. Only this node can detect that, so the shards must not aggregate then. */
+/* Whether two metrics may collide once the function has dropped their names. Only this node can
+ * detect that, so the shards must not aggregate then. */
 static bool fields_may_collide(const struct promql_load *load)
 {
     const struct metric_list *list = &load->finder.list;
@@ -277,7 +276,7 @@ static bool fields_may_collide(const struct promql_load *load)
         function == RANGE_INSTANT || function == RANGE_FIRST || function == RANGE_LAST;
 
     for (uint32_t i = 1; i < list->count; i++) {
-        if (!keeps_name || strcmp(list->entries[i - 1].name, list->entries[i].name) == 0)
+        if (!keeps_name && strcmp(list->entries[i - 1].name, list->entries[i].name) != 0)
             return true;
     }
     return false;
@@ -330,8 +329,7 @@ static void check_clash(struct promql_load *load)
 {
     char text[METRIC_CLASH_SIZE];
 
-    load->has_shared_name = load->last != NULL && metric_list_clash(load->last, load->entry);
-    if (load->has_shared_name && metric_list_clash_by_accident(load->last, load->entry)) {
+    if (load->last != NULL && metric_list_clash_by_accident(load->last, load->entry)) {
         metric_list_describe_clash(load->last, load->entry, text);
         warn(load->source->warnings, text);
     }
@@ -371,20 +369,68 @@ static enum err take_row(struct promql_load *load)
                               : add_once(load, labels, load->planes);
 }
 
-/* A function of a series in two fields does not follow from its results for each. So begin again
- * with the samples, which the reader merges. */
-static enum err start_over_with_samples(struct promql_load *load, struct job_env *env)
+/* A function of a series that is in two fields does not follow from its results for each. One of
+ * them may even have too few samples for any result. So the shards first list the series of each
+ * field, by their last samples in the whole range. */
+static void begin_probe(struct promql_load *load)
 {
-    CHECK(load->fold == NULL);
-    load->has_shared_name = false;
+    const struct metric_list *list = &load->finder.list;
+    const struct promql_grid *grid = &load->spec.grid;
+    int64_t last_ms = promql_grid_time(grid, grid->count - 1);
+
+    load->probing = PROBE_DONE;
+    for (uint32_t i = 1; i < list->count; i++) {
+        if (metric_list_clash(&list->entries[i - 1], &list->entries[i]))
+            load->probing = PROBE_RUNNING;
+    }
+    if (load->probing == PROBE_DONE)
+        return;
+    load->probe = load->model;
+    load->probe.range = (struct query_range){
+        .on = true,
+        .function = RANGE_LAST,
+        .steps = 1,
+        .first_ms = last_ms,
+        .range_ms = min_i64(last_ms - grid->start_ms + load->spec.range_ms, QUERY_RANGE_MS_MAX)};
+    load->batch.model = &load->probe;
+    load->batch.labels = load->spelling;
+    promql_set_fini(&load->set);
+    promql_set_init(&load->set, load->account, (struct promql_grid){.step_ms = 1, .count = 1});
+}
+
+static enum err take_probed_row(struct promql_load *load)
+{
+    struct slice labels;
+    uint32_t at = 0;
+    double value;
+    enum err err = range_row_get(load->rows, load->row++, 1, 1, &labels, &value);
+
+    load->cells += SERIES_CELLS;
+    if (err == ERR_OK)
+        err = respell(load, load->entry, &labels);
+    if (err == ERR_OK)
+        err = promql_index_find(&load->seen, &load->set, labels, &at);
+    if (err == ERR_OK && at == load->set.count)
+        return add_series(load, labels, &value);
+    load->probing = PROBE_FOUND;
+    return err;
+}
+
+/* If a series has come twice, go on with the samples, which the reader merges. */
+static enum err end_probe(struct promql_load *load, struct job_env *env, enum job_next *next)
+{
+    bool needs_samples = load->probing == PROBE_FOUND;
+
+    *next = JOB_MORE;
+    load->probing = PROBE_DONE;
     load->rows = NULL;
     metric_batch_fini(&load->batch, env);
-    load->batch = (struct metric_batch){0};
+    load->batch = (struct metric_batch){.finder = &load->finder, .model = &load->model};
     promql_index_fini(&load->seen, &env->memory);
     promql_set_fini(&load->set);
     promql_set_init(&load->set, &env->memory, load->spec.grid);
-    metric_add(METRIC_PROMQL_FETCHED, 1);
-    return open_reader(load, env);
+    metric_add(METRIC_PROMQL_FETCHED, needs_samples);
+    return needs_samples ? open_reader(load, env) : ERR_OK;
 }
 
 /* Take in the rows that the shards have computed. ERR_END means that *next says how the step
@@ -393,11 +439,13 @@ static enum err take_computed(struct promql_load *load, struct job_env *env, enu
 {
     enum err err = load->finder.done ? ERR_OK : metric_finder_step(&load->finder, env, next);
 
-    if (err == ERR_OK && load->planes == NULL)
+    if (err == ERR_OK && load->probing == PROBE_NOT_BEGUN)
+        begin_probe(load);
+    if (err == ERR_OK && load->probing == PROBE_DONE && load->planes == NULL)
         err = plan(load);
-    while (err == ERR_OK && load->cells < STEP_CELLS && !load->needs_samples) {
+    while (err == ERR_OK && load->cells < STEP_CELLS && load->probing != PROBE_FOUND) {
         if (load->rows != NULL && load->row < load->rows->rows) {
-            err = take_row(load);
+            err = load->probing == PROBE_RUNNING ? take_probed_row(load) : take_row(load);
             continue;
         }
         load->rows = NULL;
@@ -406,8 +454,10 @@ static enum err take_computed(struct promql_load *load, struct job_env *env, enu
         if (err == ERR_OK && load->rows != NULL && load->spec.expects_second)
             err = check_second(load);
     }
-    if (load->needs_samples)
-        return start_over_with_samples(load, env);
+    if (err == ERR_END && *next == JOB_DONE && load->probing == PROBE_RUNNING)
+        return end_probe(load, env, next);
+    if (err == ERR_OK && load->probing == PROBE_FOUND)
+        return end_probe(load, env, next);
     if (err == ERR_END && *next == JOB_DONE && load->fold != NULL)
         return range_fold_results(load->fold, add_series, load);
     return err;

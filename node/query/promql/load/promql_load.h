@@ -8,7 +8,7 @@
  *
  * Below LEVEL_RANGES, and for more than QUERY_STEPS_MAX steps, the shards send their samples
  * instead, and the load computes the function series by series. The results are the same. It
- * also turns to the samples once the shards have returned the same series for two fields.
+ * also turns to the samples if two fields have the same series.
  *
  * Memory   The job's account.
  * Thread   The job's.

@@ -254,7 +254,7 @@ Test(intake, keeps_numbers_apart_from_booleans_and_skips_row_names)
 {
     static const struct example examples[] = {
         {{.table = "t"},
-         "time,v\n2026-01-31,true\n2026-01-31 00:01,false\n2026-01-31 00:02,0\n",
+         "time,v\n2026-01-31,true\n2026-01-31 00:01,false\n2026-01-31 00:02,0.0\n",
          "t v_boolean=true 0\nt v_boolean=false 60\nt v=0 120\n",
          "such values are kept in \"v_boolean\""},
         {{.table = "t"},

@@ -127,6 +127,10 @@ Test(promql_spelling, a_series_that_has_changed_its_protocol_is_one_series)
     expect("count_over_time(moved_v[1m])", "0 {if_name=\"a\"} 4\n0 {if_name=\"b\"} 1\n");
     expect("sum(avg_over_time(moved_v{if_name='a'}[1m]))", "0 {} 25\n");
     expect("sum(moved_v offset 25s)", "0 {} 10\n");
+    expect("sum(idelta(moved_v[25s] offset 10s)) + sum(delta(moved_v[20s] offset 20s) > bool 0)",
+           "0 {} 11\n");
+    query_rig_write(rig, "d", slice_from_text("one_v value=1 -1000000000\none v=3 0\n"));
+    expect("irate(one_v[1m])", "0 {} 2\n");
 }
 
 Test(promql_spelling, sources_that_disagree_or_alternate_have_a_warning)
