@@ -179,10 +179,25 @@ static void give_loss(void *ctx, uint64_t key, const void *record, size_t size)
     taker->take(taker->ctx, &flow);
 }
 
+void port_flows_keep(const struct flow *flow)
+{
+    report_table_put(report_table_name(REPORT_PORT_FAULT, flow->name, worker_now_ms(), 0), flow,
+                     sizeof *flow);
+}
+
+static void give_kept(void *ctx, uint64_t key, const void *record, size_t size)
+{
+    const struct taker *taker = ctx;
+
+    (void)key, (void)size;
+    taker->take(taker->ctx, record);
+}
+
 void port_flows_each(flow_fn take, void *ctx)
 {
     struct taker taker = {take, ctx};
 
     (void)report_table_each(REPORT_PORT_WARNING, worker_now_ms(), give_warnings, &taker);
     (void)report_table_each(REPORT_PORT_LOSS, worker_now_ms(), give_loss, &taker);
+    (void)report_table_each(REPORT_PORT_FAULT, worker_now_ms(), give_kept, &taker);
 }

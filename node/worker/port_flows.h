@@ -43,6 +43,9 @@ void port_flows_warn(enum port_flows_protocol protocol, struct slice database, c
 void port_flows_lose(enum port_flows_protocol protocol, struct slice database, uint64_t count,
                      const char *text);
 
+/** Keep a record about a port until the node stops. */
+void port_flows_keep(const struct flow *flow);
+
 /** Pass each record to `take`, which must not call report_table.h. */
 void port_flows_each(flow_fn take, void *ctx);
 

@@ -46,10 +46,14 @@ static struct kind {
         KIND(.what = "writers without a login or TLS", .count_max = 32, .is_sample = true),
     [REPORT_PORT_WARNING] = KIND(.what = "warnings of ports", .count_max = 64),
     [REPORT_PORT_LOSS] = KIND(.what = "losses of ports", .count_max = 256),
+    [REPORT_PORT_FAULT] = KIND(.what = "faults of ports", .count_max = 8),
     [REPORT_SENDER] = KIND(.what = "senders", .count_max = 32768, .is_sample = true),
     [REPORT_SENDER_ALIAS] =
         KIND(.what = "tokens and addresses", .count_max = 65536, .is_sample = true),
     [REPORT_SENDER_REFUSED] = KIND(.what = "refused senders", .count_max = 1024),
+    [REPORT_SENDER_DEFERRED] =
+        KIND(.what = "deferred senders", .count_max = 256, .is_sample = true),
+    [REPORT_SENDER_BATCH] = KIND(.what = "rejected batches", .count_max = 1024, .is_sample = true),
     [REPORT_SENDER_WANTED] =
         KIND(.what = "senders to look up", .count_max = 256, .is_sample = true),
     [REPORT_SENDER_REQUESTED] =

@@ -28,9 +28,12 @@ enum report_kind {
     REPORT_OPEN_WRITER,  /* open_writers.h */
     REPORT_PORT_WARNING, /* port_flows.h */
     REPORT_PORT_LOSS,
+    REPORT_PORT_FAULT,
     REPORT_SENDER,           /* senders.h: one that has delivered. */
     REPORT_SENDER_ALIAS,     /* The same, by a credential, an address or a client. */
     REPORT_SENDER_REFUSED,   /* The refusals of a known sender. */
+    REPORT_SENDER_DEFERRED,  /* The requests that it is told to repeat later. */
+    REPORT_SENDER_BATCH,     /* Its last batch that was stored in part. */
     REPORT_SENDER_WANTED,    /* A key whose history this node wants from the others. */
     REPORT_SENDER_REQUESTED, /* A key whose history this node tells the others. */
     REPORT_UNKNOWN,          /* The refusals of the unknown senders at an address. */

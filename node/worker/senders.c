@@ -20,6 +20,7 @@ enum {
     SLOW_MS = 900000,    /* A sender with longer intervals may be a person. */
     WANTED_MS = 2500,
     SHARE_MS = 3600 * 1000, /* A credential that is in use is told to the other nodes this often. */
+    DEFERRED_GAP_MS = 35000, /* An agent that is behind is deferred at each of its flushes. */
     CLONE_COUNT = 3,
     DEVICE_MAX = 63,
 };
@@ -322,6 +323,33 @@ void senders_refuse(const struct senders_peer *sender, enum senders_reason reaso
     count(REPORT_UNKNOWN_ATTEMPT, refusal.attempt, ATTEMPT_MS, refusal);
 }
 
+/* A sender that is behind still delivers now and then, so only a pause ends such a streak. */
+void senders_defer(const struct senders_peer *sender, const char *cause, uint64_t now_ms)
+{
+    const struct access_client *client = client_of(sender);
+    struct streak deferral = {.last_ms = now_ms, .place = place_of(sender)};
+
+    (void)stpcpy(deferral.client, client != NULL ? client->name : "");
+    (void)snprintf(deferral.cause, sizeof deferral.cause, "%s", cause);
+    count(REPORT_SENDER_DEFERRED, sender_key(&deferral.place, deferral.client), DEFERRED_GAP_MS,
+          deferral);
+}
+
+bool senders_repeats(const struct senders_peer *sender, uint64_t digest, uint64_t now_ms)
+{
+    const struct access_client *client = client_of(sender);
+    struct place place = place_of(sender);
+    struct report_slot slot = {REPORT_SENDER_BATCH,
+                               sender_key(&place, client != NULL ? client->name : ""), now_ms,
+                               ATTEMPT_MS};
+    uint64_t last;
+    bool repeats =
+        report_table_get(slot.kind, slot.key, now_ms, sizeof last, &last) && last == digest;
+
+    report_table_put(slot, &digest, sizeof digest);
+    return repeats;
+}
+
 void senders_excuse(const struct senders_peer *sender, bool is_basic, uint64_t now_ms)
 {
     struct place place = place_of(sender);
@@ -547,7 +575,8 @@ static bool describe(enum report_kind kind, const struct streak *streak, uint64_
         flow_set_text(flow->remedy, "give each its own identifier; one of them is at %s", address);
         return streak->count >= CLONE_COUNT;
     }
-    flow_set_text(flow->remedy, "%s", streak->remedy);
+    if (streak->remedy != NULL)
+        flow_set_text(flow->remedy, "%s", streak->remedy);
     if (kind == REPORT_UNKNOWN) {
         (void)snprintf(flow->part, sizeof flow->part, "unknown senders at %s", address);
         flow_set_text(flow->warning, "refusals: %" PRIu64 "; the last%s%s%s: %s", streak->count,
@@ -558,6 +587,14 @@ static bool describe(enum report_kind kind, const struct streak *streak, uint64_
     flow->state = FLOW_FAILING;
     flow->has_succeeded = true;
     flow->quiet_ms = now_ms > streak->first_ms ? now_ms - streak->first_ms : 0;
+    if (kind == REPORT_SENDER_DEFERRED) {
+        (void)snprintf(flow->part + strlen(flow->part), sizeof flow->part - strlen(flow->part),
+                       ", which is behind");
+        flow_set_text(flow->cause, "it keeps being told to retry, and may drop rows: %s",
+                      streak->cause);
+        flow_set_text(flow->remedy, "raise that limit, or let the sender write less");
+        return streak->last_ms >= streak->first_ms + SOON_MS;
+    }
     flow_set_text(flow->cause, "it has delivered before, but now %s: %s",
                   streak->attempt != 0 ? "connections from its address are refused"
                                        : "it is refused",
@@ -567,7 +604,8 @@ static bool describe(enum report_kind kind, const struct streak *streak, uint64_
 
 void senders_each(uint64_t now_ms, flow_fn take, void *ctx)
 {
-    static const enum report_kind kinds[] = {REPORT_SENDER_REFUSED, REPORT_CLONE, REPORT_UNKNOWN};
+    static const enum report_kind kinds[] = {REPORT_SENDER_REFUSED, REPORT_SENDER_DEFERRED,
+                                             REPORT_CLONE, REPORT_UNKNOWN};
 
     infer_stops(now_ms);
     for (size_t i = 0; i < sizeof kinds / sizeof *kinds; i++) {

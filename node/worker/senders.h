@@ -10,6 +10,9 @@
  *    by its address      if it shows no such credential, as after a failed handshake; but only if
  *                        the refusals began when a regular sender there fell silent, and go on
  *
+ * A sender has also stopped if it keeps sending one batch that is stored only in part, or if it is
+ * told to wait again and again for a minute. Most agents then drop their oldest rows.
+ *
  * Other refusals are counted by address. They are warnings, and reports of other kinds, so they can
  * neither fail the status nor displace a known sender.
  *
@@ -47,7 +50,7 @@ uint32_t senders_deliver(const struct senders_peer *sender, uint64_t now_ms);
 
 enum senders_reason {
     SENDERS_HANDSHAKE, /* Its TLS handshake has failed. */
-    SENDERS_PLAINTEXT, /* It has tried to write without TLS, which the port demands. */
+    SENDERS_PLAINTEXT, /* It has tried to write without TLS, or with a protocol that the port lacks. */
     SENDERS_LOGIN,     /* It may not connect, or is not authenticated. */
     SENDERS_PROBE,     /* It has tried an encoding, and will probably fall back on another. */
     SENDERS_ROWS,      /* None of its rows were stored. The port itself warns of that. */
@@ -57,6 +60,13 @@ enum senders_reason {
  * static; NULL: the usual one. */
 void senders_refuse(const struct senders_peer *sender, enum senders_reason reason,
                     const char *cause, const char *remedy, uint64_t now_ms);
+
+/** A sender is told to repeat its request later, although the site takes writes. */
+void senders_defer(const struct senders_peer *sender, const char *cause, uint64_t now_ms);
+
+/** Note the digest of a batch that was stored only in part. Returns whether the sender's last such
+ * batch was the same, in which case this one has delivered nothing. */
+bool senders_repeats(const struct senders_peer *sender, uint64_t digest, uint64_t now_ms);
 
 /** A new connection has delivered, so a probe from its address was no failure. With `is_basic`,
  * neither was a request without credentials, since some clients send them only after a 401. */

@@ -506,6 +506,28 @@ static enum err load_cas(struct tls_keys *keys, const char *path)
     return SSL_CTX_load_verify_file(keys->context, path) == 1 ? ERR_OK : file_failed(path);
 }
 
+/* A gRPC client offers only HTTP/2, and hangs up without a word unless that is selected. Once it
+ * is, the client sends its preface, and the HTTP port can report it and say what to do. */
+static int select_protocol_cb(SSL *session, const unsigned char **ret_name, unsigned char *ret_size,
+                              const unsigned char *offered, unsigned size, void *arg)
+{
+    const unsigned char *h2 = NULL;
+
+    (void)arg;
+    for (unsigned at = 0; at < size; at += 1U + offered[at]) { /* OpenSSL has checked the sizes. */
+        struct slice name = {(const char *)offered + at + 1, offered[at]};
+
+        if (slice_starts_with(name, "http/1"))
+            return SSL_TLSEXT_ERR_NOACK;
+        h2 = slice_is(name, "h2") ? offered + at + 1 : h2;
+    }
+    if (h2 == NULL || side_of(session) != TLS_FROM_HTTP)
+        return SSL_TLSEXT_ERR_NOACK;
+    *ret_name = h2;
+    *ret_size = 2;
+    return SSL_TLSEXT_ERR_OK;
+}
+
 static enum err set_up(SSL_CTX *context, struct tls_keys *keys)
 {
     SSL_CTX_set_security_level(context, 2);
@@ -517,6 +539,7 @@ static enum err set_up(SSL_CTX *context, struct tls_keys *keys)
     /* A site's CA is trusted by itself, without the one that signed it. */
     (void)X509_VERIFY_PARAM_set_flags(SSL_CTX_get0_param(context), X509_V_FLAG_PARTIAL_CHAIN);
     SSL_CTX_set_cert_verify_callback(context, verify_cb, keys);
+    SSL_CTX_set_alpn_select_cb(context, select_protocol_cb, NULL);
     if (SSL_CTX_set_cipher_list(context, CIPHERS) != 1)
         return err_set(ERR_INVALID, "TLS: %s", reason());
     keys->tickets = tls_tickets_new(context);

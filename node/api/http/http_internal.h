@@ -255,6 +255,8 @@ struct http_request {
     bool keep_alive, latin1; /* The latter by the charset of its Content-Type. */
     bool held;               /* Its route is called again when the server is woken. */
     bool has_stored;         /* It is a write, and at least one of its rows is stored. */
+    bool is_deferred;        /* A limit or a full queue has kept some of its rows out. */
+    uint64_t digest;         /* Of the write's content, by which a repetition is known. */
     bool expects;            /* The sender waits for "100 Continue". */
     /* Headers with values that are not supported. */
     bool other_coding, other_transfer, other_expectation;

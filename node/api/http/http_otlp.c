@@ -84,14 +84,15 @@ static void respond_error(struct http_conn *conn, const struct http_route *route
  * a GOAWAY frame with the error HTTP_1_1_REQUIRED and the reason (RFC 9113, 6.8). */
 static void respond_http2(struct http_conn *conn)
 {
-    static const char reason[] = "Millrace supports neither gRPC nor HTTP/2: set "
+    static const char reason[] = "Millrace supports neither gRPC nor HTTP/2: use the exporter "
+                                 "otlp_http, or set "
                                  "OTEL_EXPORTER_OTLP_PROTOCOL=http/protobuf";
     static const uint8_t settings[9] = {[3] = 0x4};
     static const uint8_t go_away[17] = {[2] = 8 + sizeof reason - 1, [3] = 0x7, [16] = 0xd};
 
     metric_add(METRIC_OTLP_FAILED, 1);
     log_every(LOG_MS, LOG_WARN, "otlp: refused a connection: %s", reason);
-    http_report_exporter(conn, reason);
+    http_report_grpc(conn);
     bytes_clear(&conn->out);
     bytes_put(&conn->out, settings, sizeof settings);
     bytes_put(&conn->out, go_away, sizeof go_away);
@@ -216,7 +217,7 @@ static void written(void *ctx, const struct ingest_result *result)
     unsigned status = http_status_of(result->code);
     char retry[32] = "";
 
-    conn->request.has_stored = result->accepted > 0;
+    http_report_result(conn, result);
     conn->write.ingest = NULL;
     if (result->code == ERR_OK) {
         (http_otlp_is_try(conn->request.route) ? respond_tried : respond_stored)(conn, result);

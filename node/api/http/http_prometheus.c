@@ -16,6 +16,7 @@
 #include "node/api/http/http_form.h"
 #include "node/api/http/http_internal.h"
 #include "node/api/http/http_promql.h"
+#include "node/api/http/http_report.h"
 #include "node/query/remote_storage/federate.h"
 #include "node/query/remote_storage/remote_read.h"
 
@@ -143,7 +144,7 @@ static void written(void *ctx, const struct ingest_result *result)
     uint64_t histograms =
         result->code == ERR_OK ? result->points.count - result->points.rejected : 0;
 
-    conn->request.has_stored = result->accepted > 0;
+    http_report_result(conn, result);
     conn->write.ingest = NULL;
     if (result->code != ERR_OK) {
         response.status = http_status_of(result->code);

@@ -75,18 +75,45 @@ static void report_failure(const struct http_conn *conn, enum port_flows_protoco
     warn(conn, protocol, database, outcome, problem);
 }
 
+/* An agent may put the samples of a batch in another order each time, so their bytes do not
+ * tell. */
+void http_report_result(struct http_conn *conn, const struct ingest_result *result)
+{
+    conn->request.has_stored = result->accepted > 0;
+    conn->request.is_deferred = result->code == ERR_BUSY || result->is_limited;
+    if (result->times_sum != 0)
+        conn->request.digest = result->times_sum + result->accepted;
+}
+
+/* The valid rows of a repeated batch are stored again, but all later ones wait behind it. */
+static bool report_repetition(const struct http_conn *conn, enum port_flows_protocol protocol,
+                              const char *problem)
+{
+    struct senders_peer sender = sender_of(conn, protocol);
+
+    if (!senders_repeats(&sender, conn->request.digest, worker_now_ms()))
+        return false;
+    senders_refuse(&sender, SENDERS_ROWS, problem,
+                   "it repeats this batch instead of sending newer rows; let it drop a batch after "
+                   "status 400, in Telegraf's output http with non_retryable_statuscodes = [400]",
+                   worker_now_ms());
+    return true;
+}
+
 void http_report_response(struct http_conn *conn, const struct http_answer *response)
 {
     const struct http_request *request = &conn->request;
     unsigned status = response->status;
     bool has_failed = status >= HTTP_STATUS_BAD_REQUEST || response->problem != NULL;
+    bool is_deferred = request->is_deferred || status == HTTP_STATUS_TOO_MANY_REQUESTS;
     enum port_flows_protocol protocol;
     const struct http_route *route;
+    const char *problem;
 
     if ((!has_failed && (!request->has_stored || uv_now(conn->server->loop) < conn->report_ms)) ||
-        status == HTTP_STATUS_TOO_MANY_REQUESTS || status == HTTP_STATUS_SERVICE_UNAVAILABLE ||
-        request->route == NULL || conn->parser.method == HTTP_GET ||
-        conn->parser.method == HTTP_HEAD || conn->parser.method == HTTP_OPTIONS)
+        (status == HTTP_STATUS_SERVICE_UNAVAILABLE && !is_deferred) || request->route == NULL ||
+        conn->parser.method == HTTP_GET || conn->parser.method == HTTP_HEAD ||
+        conn->parser.method == HTTP_OPTIONS)
         return;
     route = http_route_of_path(conn);
     if (route == NULL || route->body != http_write_body || http_otlp_is_try(route))
@@ -94,11 +121,29 @@ void http_report_response(struct http_conn *conn, const struct http_answer *resp
     protocol = route->begin == http_write_begin         ? PORT_FLOWS_HTTP
                : route == http_otlp_route(request->url) ? PORT_FLOWS_OTLP
                                                         : PORT_FLOWS_REMOTE_WRITE;
+    problem = response->problem != NULL ? response->problem : http_status_reason(status);
+    if (is_deferred) {
+        struct senders_peer sender = sender_of(conn, protocol);
+
+        if (!http_access_is_stranger(conn))
+            senders_defer(&sender, problem, worker_now_ms());
+        return;
+    }
     if (has_failed)
-        report_failure(conn, protocol, status,
-                       response->problem != NULL ? response->problem : http_status_reason(status));
-    if (request->has_stored)
+        report_failure(conn, protocol, status, problem);
+    if (request->has_stored &&
+        (status < HTTP_STATUS_BAD_REQUEST || !report_repetition(conn, protocol, problem)))
         deliver(conn, protocol);
+}
+
+void http_report_grpc(const struct http_conn *conn)
+{
+    struct senders_peer sender = sender_of(conn, PORT_FLOWS_OTLP);
+
+    senders_refuse(&sender, SENDERS_PLAINTEXT, "Millrace supports neither gRPC nor HTTP/2",
+                   "in a Collector, use the exporter otlp_http; in an SDK, set "
+                   "OTEL_EXPORTER_OTLP_PROTOCOL=http/protobuf",
+                   worker_now_ms());
 }
 
 void http_report_exporter(const struct http_conn *conn, const char *problem)
@@ -117,6 +162,8 @@ bool http_report_plaintext(const struct http_conn *conn, struct slice start)
     enum port_flows_protocol protocol = PORT_FLOWS_HTTP;
     struct slice path = {start.data, strlen("POST ")};
 
+    if (slice_starts_with(start, "PRI * HTTP/2") && !conn->server->options.admin)
+        http_report_grpc(conn);
     if (!slice_starts_with(start, "POST ") || conn->server->options.admin)
         return false;
     while (path.size < start.size && strchr(" ?\r\n", path.data[path.size]) == NULL)

@@ -3,7 +3,7 @@
  * not stored as they came (node/worker/port_flows.h).
  *
  * Every response to a write passes through http_answer(), which calls this module. So a new way to
- * refuse a write is reported without further code. Responses that the sender retries are left out,
+ * refuse a write is reported without further code. Only the site's own outages are left out,
  * and no text of an unauthenticated client reaches the status.
  *
  * Thread   The worker's.
@@ -13,10 +13,14 @@
 
 #include "node/api/http/http_internal.h"
 
+/** Note what a write has achieved, before its response. */
+void http_report_result(struct http_conn *conn, const struct ingest_result *result);
 /** Report a response to the current request, if that is a write. */
 void http_report_response(struct http_conn *conn, const struct http_answer *response);
 /** Report an OTLP exporter that no such response covers: it has reached no route, or has left. */
 void http_report_exporter(const struct http_conn *conn, const char *problem);
+/** Report a client that speaks gRPC. It never gets to show credentials. */
+void http_report_grpc(const struct http_conn *conn);
 /** A port that requires TLS has refused these bytes. Report that and return true, if they begin a
  * write. */
 bool http_report_plaintext(const struct http_conn *conn, struct slice start);

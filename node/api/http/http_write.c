@@ -5,6 +5,8 @@
 
 #include "client/common/formats/line_protocol.h"
 #include "node/api/http/http_internal.h"
+#include "node/api/http/http_report.h"
+#include "storage/base/crc32c.h"
 
 /* ---- Parameters ---------------------------------------------------------------------------- */
 
@@ -18,7 +20,8 @@ static int64_t time_unit(enum http_dialect dialect, const char *name)
         if (strcmp(name, long_names[i][0]) == 0)
             name = long_names[i][1];
     }
-    if (strcmp(name, "\xc2\xb5") == 0) /* The micro sign, which InfluxDB 1.x accepts. */
+    /* InfluxDB 1.x accepts the micro sign, and the Go client of InfluxDB 3 sends it with an s. */
+    if (strcmp(name, "\xc2\xb5") == 0 || strcmp(name, "\xc2\xb5s") == 0)
         name = "us";
     return line_time_unit(name, strlen(name));
 }
@@ -151,6 +154,7 @@ void http_write_begin(struct http_conn *conn)
 
 void http_write_body(struct http_conn *conn, const char *text, size_t size)
 {
+    conn->request.digest = crc32c((uint32_t)conn->request.digest, text, size);
     if (conn->write.ingest != NULL)
         conn->server->handlers.ingest_input(conn->write.ingest, text, size, false);
 }
@@ -167,7 +171,6 @@ static void done_cb(void *ctx, const struct ingest_result *result)
 {
     struct http_conn *conn = ctx;
 
-    conn->request.has_stored = result->accepted > 0;
     conn->write.ingest = NULL;
     answer_result(conn, result);
 }
@@ -356,6 +359,7 @@ static void answer_result(struct http_conn *conn, const struct ingest_result *re
     char message[MESSAGE_MAX], headers[ERR_DETAIL_MAX + 128];
     struct bytes body = {0};
 
+    http_report_result(conn, result);
     if (status == HTTP_STATUS_NO_CONTENT) {
         http_answer(conn, &(struct http_answer){.status = status, .at_once = true});
         return;

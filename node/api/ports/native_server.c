@@ -794,14 +794,25 @@ static void connection_waits(struct listener *listener)
 static void open_admin(struct native_server *server)
 {
     const char *path = server->worker->node->options.listen.admin_socket;
+    struct flow flow;
 
     if (server->worker->number != 0 || path[0] == '\0')
         return;
     if (listener_open_path(&server->admin.listener, &server->worker->loop, path,
-                           connection_waits) == ERR_OK)
+                           connection_waits) == ERR_OK) {
         server->handles++;
-    else
-        log_error("could not open the admin socket: %s", err_detail());
+        return;
+    }
+    log_error("could not open the admin socket: %s", err_detail());
+    flow_init(&flow, FLOW_PORT, "", "admin socket");
+    flow.state = FLOW_IDLE;
+    flow_set_text(flow.warning,
+                  "the node could not open it, so local commands and health checks "
+                  "fail: %s",
+                  err_detail());
+    flow_set_text(flow.remedy, "set listen.admin_socket to a path in a folder that the node can "
+                               "write to, and restart the node");
+    port_flows_keep(&flow);
 }
 
 /* ---- Life cycle ------------------------------------------------------------------------------ */

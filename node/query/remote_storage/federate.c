@@ -183,7 +183,7 @@ enum err federate_new(const struct metric_scope *scope, struct slice selectors, 
         return err_set(ERR_NO_MEMORY, "no memory for a query");
     federate->job = (struct job){.step = step, .free = free_job, .fail = fail};
     federate->scope = *scope;
-    federate->scope.classic = true;
+    federate->scope.classic = scope->escapes;
     federate->selector_count = count;
     memcpy(federate->texts, selectors.data, selectors.size);
     *ret_bytes = sizeof *federate + selectors.size;

@@ -468,6 +468,7 @@ static void take_sample(struct samples *samples)
     if (err == ERR_OK && samples->is_dry_run && request->state.now == INGEST_OPEN)
         err = try_row(samples, request->row);
     if (err == ERR_OK) {
+        request->result.times_sum += (uint64_t)request->row->time_ns;
         if (source->item == SERIES_POINT && source->next_row == 1 &&
             source->point.fit != CLASSIC_FITS && is_final_pass(samples))
             report_fit(samples);
@@ -539,6 +540,7 @@ static bool take_single(struct samples *samples)
     source->work += 2 * ITEM_BYTES;
     err = ingest_put(request, request->row, series, source->number + 1);
     if (err == ERR_OK) {
+        request->result.times_sum += (uint64_t)request->row->time_ns;
         series_source_skip_single(source, size);
         return true;
     }

@@ -51,10 +51,12 @@ struct ingest_error {
 struct ingest_result {
     enum err code; /* ERR_OK: all valid rows are stored. Otherwise at least one shard failed. */
     char text[ERR_DETAIL_MAX];
-    uint32_t retry_s;  /* Seconds for Retry-After, if the error is transient; 0: unknown. */
-    uint64_t accepted; /* The number of rows that are stored. */
-    uint64_t rejected; /* The number of invalid rows. */
-    bool met_limit;    /* One of them was rejected with ERR_LIMIT, even if it is not listed. */
+    uint32_t retry_s;   /* Seconds for Retry-After, if the error is transient; 0: unknown. */
+    bool is_limited;    /* The client's own limit has refused it. */
+    uint64_t accepted;  /* The number of rows that are stored. */
+    uint64_t rejected;  /* The number of invalid rows. */
+    uint64_t times_sum; /* Of all samples, in any order, which tells a repeated request. Else 0. */
+    bool met_limit;     /* One of them was rejected with ERR_LIMIT, even if it is not listed. */
     /* A row was rejected only because the site has no room for its new series or names. */
     bool met_capacity;
     uint32_t error_count;

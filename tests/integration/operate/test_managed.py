@@ -174,6 +174,14 @@ def test_clients_keep_their_ca_for_three_rotations(site, release):
     assert certificate(node.http, newest) and not certificate(node.http, first)
 
 
+def test_a_node_without_its_admin_socket_says_so(site):
+    node = site.found()
+    token = site.new_token("me")
+    assert node.stop() == 0
+    node.start("--set", f"listen.admin_socket={site.dir}/missing/admin.sock")
+    wait_until(lambda: "admin socket" in client(node, site.ca, token, "status").stdout, node.tail)
+
+
 def test_a_site_of_the_previous_release_is_upgraded_node_by_node_and_rolled_back(tmp_path):
     old = releases.programs(releases.PREVIOUS)
     with ManagedSite(tmp_path, programs=old) as site:

@@ -1,13 +1,14 @@
 """Senders that have delivered and are now refused, on the ports of a site. Unit tests have the rules."""
 import contextlib
 import http.client
+import itertools
 import re
 import socket
 import ssl
 import threading
 
 import pytest
-from harness import mqtt, prometheus_wire as wire, wait_until
+from harness import TIMEOUT, mqtt, prometheus_wire as wire, wait_until
 from harness.messages import Device
 from harness.problems import listed, wait_problem
 from harness.tls import Pki
@@ -140,6 +141,35 @@ def test_clones_and_a_sender_of_bad_rows_are_listed(make_cluster):
             wait_until(lambda: parts(node, "critical") == {f"port {each}: the sender at 127.0.0.1"
                                                            for each in ("udp", "http")}, lambda: listed(node))
             assert 'port mqtt: device "twin"' in parts(node, "warning")
+
+
+def test_senders_that_achieve_too_little_are_listed_although_they_store_rows(make_cluster):
+    site = SecuredSite(make_cluster(nodes=1, shards=1, workers=1))
+    node, tls, grpc = site.node, site.pki.context(), site.pki.context()
+    grpc.set_alpn_protocols(["h2"])
+    site.add("slow", "writer", "--rows-per-second", "5")
+    site.add("stuck", "writer")
+    site.add("sloppy", "writer")
+    assert post(node, tls, site.tokens["stuck"]) == 204
+    stamps = itertools.count(1)
+
+    def write(client, body):
+        return post(node, tls, site.tokens[client], body=body)
+
+    def speak_grpc():
+        with grpc.wrap_socket(socket.create_connection(("127.0.0.1", node.http)), server_hostname="127.0.0.1") as link:
+            assert link.selected_alpn_protocol() == "h2", "gRPC hangs up otherwise"
+            link.sendall(b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n")
+            link.recv(1000)
+
+    with repeating({"limited": lambda: write("slow", "\n".join(f"{ROW} {next(stamps)}" for _ in range(50))),
+                    "repeats": lambda: write("stuck", f"{ROW} 1\npump v=true 2"),
+                    "goes on": lambda: write("sloppy", f"{ROW} {next(stamps)}\npump v=true 2"),
+                    "gRPC": speak_grpc}):
+        assert "otlp_http" in wait_problem(node, "flow_warning", "gRPC")["remedy"]
+        wait_until(lambda: parts(node, "critical") == {"port http: client stuck at 127.0.0.1",
+                                                       "port http: client slow at 127.0.0.1, which is behind"},
+                   lambda: listed(node), timeout=60 + TIMEOUT, pause_max=2)
 
 
 def test_a_native_client_with_a_wrong_ca_is_refused_but_one_that_leaves_is_not(make_cluster, tmp_path):

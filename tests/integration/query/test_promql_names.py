@@ -72,6 +72,10 @@ def test_federation_and_remote_read_keep_fields_apart(node):
 
     quoted = {"Accept": "text/plain;version=1.0.0;escaping=allow-utf-8"}
     assert federate('{"oven_温度"}', **quoted) == ['{"oven_温度","设备"="1","车间"="a",instance=""} 250']
+    node.write("/write?db=remote", f"oven.temp,hall.name=a value=7 {time.time_ns() - 10**9}")
+    assert b'{"oven.temp","hall.name"="a",instance=""} 7' in wire.send(
+        node.http, "/federate?" + urllib.parse.urlencode({"db": "remote", "match[]": '{"hall.name"="a"}'}), None,
+        quoted).body
     assert federate('{if_name="a"}', **quoted) == ['net_io_rx{if_name="a",instance=""} 1']
     assert federate('{__name__=~"oven.*"}') == ['U__oven___6e29__5ea6_{__="1",___="a",instance=""} 250',
                                                 'U__oven___6e7f__5ea6_{__="1",___="a",instance=""} 12']

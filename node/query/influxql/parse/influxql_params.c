@@ -51,10 +51,11 @@ static bool read_typed(const json_t *object, struct influxql_expr *leaf)
     static const struct {
         const char *name;
         enum influxql_expr_kind kind;
-    } types[] = {
-        {"identifier", INFLUXQL_NAME}, {"ident", INFLUXQL_NAME},   {"regex", INFLUXQL_PATTERN},
-        {"string", INFLUXQL_TEXT},     {"float", INFLUXQL_NUMBER}, {"number", INFLUXQL_NUMBER},
-        {"integer", INFLUXQL_INTEGER}, {"int", INFLUXQL_INTEGER},  {"duration", INFLUXQL_DURATION}};
+    } types[] = {{"identifier", INFLUXQL_NAME},   {"ident", INFLUXQL_NAME},
+                 {"regex", INFLUXQL_PATTERN},     {"string", INFLUXQL_TEXT},
+                 {"float", INFLUXQL_NUMBER},      {"number", INFLUXQL_NUMBER},
+                 {"integer", INFLUXQL_INTEGER},   {"int", INFLUXQL_INTEGER},
+                 {"duration", INFLUXQL_DURATION}, {"boolean", INFLUXQL_BOOLEAN}};
 
     for (size_t i = 0; i < sizeof types / sizeof *types; i++) {
         const json_t *value = json_object_get(object, types[i].name);
@@ -68,6 +69,8 @@ static bool read_typed(const json_t *object, struct influxql_expr *leaf)
             return json_is_number(value);
         case INFLUXQL_INTEGER:
             return json_is_integer(value);
+        case INFLUXQL_BOOLEAN:
+            return json_is_boolean(value);
         case INFLUXQL_DURATION:
             return leaf->text != NULL ? read_duration(leaf) : json_is_integer(value);
         default:

@@ -217,3 +217,44 @@ Test(senders, a_token_is_told_to_the_other_nodes_at_first_and_then_once_an_hour)
     }
     cr_assert_eq(shared, 1 + 3);
 }
+
+Test(senders, one_that_keeps_being_deferred_is_behind_although_it_delivers)
+{
+    struct access_key key = token(1);
+    struct senders_peer sender = sender_at(1, &key, NULL);
+
+    for (int second = 0; second <= 60; second += 10, pass(10)) {
+        cr_assert_str_empty(stopped, "after %d s", second);
+        deliver(sender);
+        senders_defer(&sender, "over 5 rows a second", now_ms);
+    }
+    cr_assert_not_null(strstr(stopped, "which is behind"));
+    cr_assert_not_null(strstr(last.cause, "over 5 rows a second"));
+    pass(30);
+    cr_assert_str_empty(stopped);
+}
+
+Test(senders, bursts_that_are_deferred_now_and_then_are_not_listed)
+{
+    struct access_key key = token(1);
+    struct senders_peer sender = sender_at(1, &key, NULL);
+
+    for (int burst = 0; burst < 10; burst++, pass(40)) {
+        senders_defer(&sender, "busy", now_ms);
+        pass(20);
+        senders_defer(&sender, "busy", now_ms);
+        pass(1);
+        cr_assert_str_empty(stopped);
+    }
+}
+
+Test(senders, only_the_same_batch_of_the_same_sender_is_a_repetition)
+{
+    struct access_key key = token(1);
+    struct senders_peer sender = sender_at(1, &key, NULL), other = sender_at(2, &key, NULL);
+
+    cr_assert_not(senders_repeats(&sender, 7, now_ms));
+    cr_assert_not(senders_repeats(&other, 7, now_ms));
+    cr_assert(senders_repeats(&sender, 7, now_ms));
+    cr_assert_not(senders_repeats(&sender, 8, now_ms));
+}

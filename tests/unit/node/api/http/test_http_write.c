@@ -38,6 +38,7 @@ Test(http_write, reads_the_parameters_of_each_dialect, .init = start, .fini = st
         {"/write?db=a&precision=n", "a", 1, false},
         {"/write?db=a&precision=u", "a", 1000, false},
         {"/write?db=a&precision=%C2%B5", "a", 1000, false},
+        {"/write?db=a&precision=%C2%B5s", "a", 1000, false},
         {"/write?db=a&precision=ms", "a", 1000000, false},
         {"/write?db=a&precision=h", "a", 3600000000000, false},
         {"/write?db=a%20b%2fc+d%26e&x=y", "a b/c d&e", 1, false},
