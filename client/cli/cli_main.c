@@ -10,9 +10,11 @@
 #include "client/cli/data/cli_data.h"
 #include "client/cli/offline/cli_offline.h"
 #include "client/cli/read/cell.h"
+#include "client/cli/setup/cli_machine.h"
 #include "client/cli/setup/cli_setup_commands.h"
 #include "client/cli/site/cli_site_commands.h"
 #include "client/cli/sql/cli_sql.h"
+#include "storage/base/first_process.h"
 
 static const struct {
     const char *name; /* NULL for a heading in the help. */
@@ -130,6 +132,8 @@ int main(int argc, char **argv)
     int code;
 
     reserve_standard_streams();
+    first_process_take_signals();
+    cli_machine_prefer_own_node();
     if (argc < 2) {
         help(stderr);
         return CLI_USAGE;

@@ -123,6 +123,9 @@ void local_site_load_joined(struct yaml_config *yaml, const char *beside, struct
     char path[PATH_MAX];
 
     (void)snprintf(path, sizeof path, "%.*sgateway-site.yaml", (int)folder.size, folder.data);
+    /* In a container, only the volume keeps what `millrace join` has written. */
+    if (access(path, F_OK) != 0 && getenv("MILLRACE_IMAGE_VOLUME") != NULL)
+        (void)snprintf(path, sizeof path, "%s/gateway-site.yaml", getenv("MILLRACE_IMAGE_VOLUME"));
     site->has_joined = access(path, F_OK) == 0;
     if (!site->has_joined)
         return;

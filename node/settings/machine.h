@@ -1,13 +1,6 @@
 /*
  * machine.h - the memory, cores and open files that this process may use.
  *
- *     /proc/self/cgroup: the group's path --> /proc/self/mountinfo: where that is mounted
- *         --> the lowest limit of the group and of all above it that can be seen
- *
- * Version 2 has memory.max and memory.high. Version 1 has memory.limit_in_bytes, and memory.stat
- * reports the limit of ancestors that a container cannot see. A file that cannot be read sets no
- * limit. The CPU quota is in cpu.max, or in cpu.cfs_quota_us and cpu.cfs_period_us.
- *
  * Thread   Any.
  */
 #ifndef NODE_SETTINGS_MACHINE_H

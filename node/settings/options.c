@@ -9,10 +9,12 @@
 
 #include "client/common/formats/line_protocol.h"
 #include "client/common/net/browser_names.h"
+#include "client/common/net/keyring.h"
 #include "client/common/net/name_list.h"
 #include "client/common/net/networks.h"
 #include "client/common/net/server_cert.h"
 #include "client/common/net/site_ca.h"
+#include "client/common/protocol/member_file.h"
 #include "node/settings/defaults.h"
 #include "node/settings/fleet_patience.h"
 #include "node/settings/histogram_range.h"
@@ -607,24 +609,49 @@ static void note_ignored_tls(const struct options_source *source)
     }
 }
 
+/* A container loses all files but its data directory whenever it is replaced. The environment has
+ * not been read yet, but may name that directory. */
+static enum err derive_member_file(const struct options_source *source, struct bytes *out)
+{
+    const struct options *options = source->options;
+    const char *dir = getenv("MILLRACE_NODE_DATA_DIR");
+    char keys[OPTIONS_PATH_MAX + sizeof "/" KEYRING_FOLDER];
+    struct member_file member;
+
+    dir = dir != NULL ? dir : options->node.data_dir;
+    (void)snprintf(keys, sizeof keys, "%s/" KEYRING_FOLDER, dir);
+    if (dir[0] == '\0' || options->tls.managed || keyring_state(dir) == KEYRING_NONE ||
+        member_file_load(keys, &member) != ERR_OK)
+        return ERR_OK;
+    return member_file_put_settings(
+        &member, is_given(source, &options->listen.host) ? options->listen.host : "", out);
+}
+
 /* `millrace init` and `millrace join` do not edit the package's file, but write one beside it. */
 static enum err read_member_file(struct options_source *source, const char *beside)
 {
     const char *slash = strrchr(beside, '/');
+    struct bytes derived = {0};
     char path[PATH_MAX];
+    bool exists;
     enum err err;
 
     (void)snprintf(path, sizeof path, "%.*s" OPTIONS_MEMBER_FILE,
                    slash == NULL ? 0 : (int)(slash + 1 - beside), beside);
-    if (strcmp(path, beside) == 0 || access(path, F_OK) != 0)
-        return ERR_OK;
-    reset_section(source, "cluster.");
-    note_ignored_tls(source);
-    reset_section(source, "tls.");
-    source->lists_given[OPTIONS_LIST_NODES] = false;
-    err = read_file(source, path);
-    source->name = NULL; /* The buffer ends with this function. */
-    if (err == ERR_OK && !source->options->tls.managed)
+    exists = strcmp(path, beside) != 0 && access(path, F_OK) == 0;
+    err = exists ? ERR_OK : derive_member_file(source, &derived);
+    if (err == ERR_OK && (exists || derived.size > 0)) {
+        reset_section(source, "cluster.");
+        note_ignored_tls(source);
+        reset_section(source, "tls.");
+        source->lists_given[OPTIONS_LIST_NODES] = false;
+        source->name = KEYRING_FOLDER "/member.json";
+        err = exists ? read_file(source, path)
+                     : options_yaml_read(source, (const char *)derived.data, derived.size);
+        source->name = NULL; /* The buffer ends with this function. */
+    }
+    bytes_fini(&derived);
+    if (err == ERR_OK && exists && !source->options->tls.managed)
         return err_set(ERR_INVALID,
                        "%s does not set tls.managed: true; that name is reserved for the file that "
                        "millrace init and millrace join write",

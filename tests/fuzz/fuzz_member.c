@@ -10,11 +10,11 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     static const struct cli_machine_settings settings = {.listen_host = "10.0.0.1"};
-    struct cli_member member;
+    struct member_file member;
     struct bytes text = {0};
     size_t quotes = 0;
 
-    if (cli_directory_parse_member((struct slice){(const char *)data, size}, &member) != ERR_OK)
+    if (member_file_parse((struct slice){(const char *)data, size}, &member) != ERR_OK)
         return 0;
     CHECK(cli_files_format_member(&settings, &member, false, &text) == ERR_OK);
     for (size_t i = 0; i < text.size; i++) {

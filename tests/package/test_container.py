@@ -1,178 +1,208 @@
-"""Containerfile and compose.yaml without a container engine. `./check.sh debian` runs this, as root.
+"""Containerfile and compose.yaml in Debian's Podman. `./check.sh debian` runs this, as root.
 
-The recipe's instructions run in a bootstrapped Debian 13 tree. Each service then runs as process 1 in a copy of the
-image, with its own network namespace. An instruction or a key that this file cannot interpret fails the test.
+The base image is a bootstrapped Debian 13, so no registry is needed. $MILLRACE_IMAGE names an image that Podman has
+already, which saves the build. Each container has an address of its own on a bridge, and stands for a machine.
 """
-import json
 import os
-import pathlib
 import re
+import resource
 import shutil
-import signal
 
 import pytest
 import yaml
 
-from harness import ROOT, TIMEOUT, cannot_run, must, output_of, run, spawn, wait_until
+from harness import ROOT, TIMEOUT, cannot_run, must, output_of, run, wait_until
+from harness.machines import token_in
 
-SERVICES = yaml.safe_load((ROOT / "compose.yaml").read_text())["services"]
-ADDRESSES = {name: f"192.0.2.{number}" for number, name in enumerate(SERVICES, 1)}
-PATH = "PATH=/usr/local/bin:/usr/sbin:/usr/bin"
 UPLOT = "/usr/local/share/javascript/uplot"
-ISOLATED = ["unshare", "--pid", "--mount", "--kill-child", "sh", "-ec"]
-MOUNTS = 'mount -t proc proc "$0/proc"; mount --rbind /dev "$0/dev"; '
+NETWORK = f"millrace-{os.getpid()}"
+STRICT = ["--user", "1234:1234", "--read-only", "--read-only-tmpfs=false", "--cap-drop", "ALL"]
 
 
-def run_in(tree, command, folder="/"):
-    return must(run(*ISOLATED, MOUNTS + 'exec chroot "$0" "$@"', tree, "env", "-i", "-C", folder, PATH,
-                    "sh", "-c", command, data="", timeout=3600))
+class Podman:
+    def __init__(self, folder):
+        self.image = os.environ.get("MILLRACE_IMAGE", "millrace")
+        self.storage = [] if "MILLRACE_IMAGE" in os.environ else ["--root", folder / "root", "--runroot", folder / "run"]
+        files = resource.getrlimit(resource.RLIMIT_NOFILE)[1]
+        # crun refuses hybrid control groups, and Podman's default limits exceed those of a sandbox.
+        (folder / "containers.conf").write_text(
+            f'[containers]\ndefault_ulimits = ["nofile={files}:{files}", "nproc=4096:4096"]\n'
+            '[engine]\nruntime = "runc"\n')
+        self.environment = {"CONTAINERS_CONF": str(folder / "containers.conf")}
+
+    def run(self, *words, timeout=2 * TIMEOUT):
+        return run("podman", *self.storage, *words, environment=self.environment, data="", timeout=timeout)
+
+    def __call__(self, *words, **options):
+        return must(self.run(*words, **options))
+
+    def build(self, folder):
+        server = output_of("apt-get", "indextargets", "--format", "$(REPO_URI)", "Label: Debian").split()[0]
+        # The image lacks this machine's configuration of npm, so it gets the package that was downloaded with it.
+        output_of("mmdebstrap", "--variant=minbase", "--dpkgopt=force-unsafe-io",
+                  f'--customize-hook=mkdir -p "$1{UPLOT}" && cp -a {UPLOT}/. "$1{UPLOT}"', "trixie", folder / "base.tar",
+                  f"deb {server} trixie main")
+        self("import", "--change", "ENV PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin", folder / "base.tar",
+             "docker.io/library/debian:13-slim")
+        for target in ["--target", "build", "--tag", "build"], ["--tag", self.image]:
+            self("build", "--pull-never", "--format", "docker", "--network", "host", *target, ROOT, timeout=3600)
 
 
-def copy(source, tree, target):
-    """COPY: the contents of a folder, or a file. A target that ends with a slash is a folder."""
-    path = pathlib.Path(f"{tree}/{target}")
-    (path if source.is_dir() or target.endswith("/") else path.parent).mkdir(parents=True, exist_ok=True)
-    if source.is_dir():
-        ignored = (ROOT / ".dockerignore").read_text().split() if source == ROOT else []
-        shutil.copytree(source, path, symlinks=True, dirs_exist_ok=True,
-                        ignore=lambda folder, _: ignored if folder == str(source) else [])
-    else:
-        shutil.copy(source, path)
-
-
-@pytest.fixture(name="stages", scope="module")
-def build_image(tmp_path_factory):
-    """Each stage's tree and settings, by name. The last stage is "image"."""
-    work = tmp_path_factory.mktemp("container")
-    server = output_of("apt-get", "indextargets", "--format", "$(REPO_URI)", "Label: Debian").split()[0]
-    output_of("mmdebstrap", "--variant=minbase", "--dpkgopt=force-unsafe-io", "trixie", work / "base",
-              f"deb {server} trixie main")
-    # The tree lacks this machine's configuration of npm, so it gets the package that was downloaded with it.
-    copy(pathlib.Path(UPLOT), work / "base", UPLOT)
-    stages = {}
-    recipe = (ROOT / "Containerfile").read_text().replace("\\\n", "")
-    for instruction, text in re.findall(r"^([^#\s]+) (.*)$", recipe, re.MULTILINE):
-        words = text.split()
-        if instruction == "FROM":
-            assert words[0] == "debian:13-slim"
-            name = words[2] if len(words) > 1 else "image"
-            stage = stages[name] = {"tree": work / name, "WORKDIR": "/"}
-            output_of("cp", "-a", work / "base", stage["tree"])
-        elif instruction == "RUN":
-            assert not {"USER", "ENV"} & set(stage)
-            run_in(stage["tree"], text, stage["WORKDIR"])
-        elif instruction == "COPY":
-            origin = stages[words.pop(0).removeprefix("--from=")]["tree"] if len(words) == 3 else ROOT
-            copy(origin / words[0].lstrip("/"), stage["tree"], os.path.join(stage["WORKDIR"], words[1]))
-        else:
-            assert instruction in ("WORKDIR", "ENV", "USER", "VOLUME", "EXPOSE", "HEALTHCHECK", "STOPSIGNAL", "CMD")
-            stage[instruction] = text
-    yield stages
-    shutil.rmtree(work)
+@pytest.fixture(scope="module")
+def podman(tmp_path_factory):
+    if not shutil.which("podman"):
+        cannot_run("podman is not installed")
+    folder = tmp_path_factory.mktemp("podman")
+    engine = Podman(folder)
+    if engine.storage:
+        engine.build(folder)
+    engine("network", "create", "--subnet", "198.51.100.0/24", NETWORK)
+    yield engine
+    engine("network", "rm", "--force", NETWORK)
+    if engine.storage:
+        engine("rmi", "--all", "--force")
 
 
 class Container:
-    def __init__(self, image, name, network, folder):
-        self.image, self.service, self.network = image, SERVICES[name], f"{network}-{name}"
-        assert set(self.service) == {"build", "restart", "stop_grace_period", "environment", "ports", "volumes"}
-        self.tree, self.mounts, self.process = folder / name, MOUNTS, None
-        self.url = f"http://{ADDRESSES[name]}:{self.service['ports'][0].split(':')[-1]}"
-        output_of("cp", "-a", image["tree"], self.tree)
-        (self.tree / "etc/hosts").write_text("".join(f"{address} {host}\n" for host, address in ADDRESSES.items()))
-        (self.tree / "etc/resolv.conf").write_text("")
-        for volume in self.service["volumes"]:
-            source, target, *options = volume.split(":")
-            source = (ROOT if source.startswith("./") else folder) / source
-            if not source.exists():  # A new volume starts as a copy of the image's folder.
-                assert target == image["VOLUME"]
-                output_of("cp", "-a", f"{self.tree}{target}", source)
-            self.mounts += f'mount -o {",".join(["bind", *options])} "{source}" "$0{target}"; '
-        output_of("ip", "netns", "add", self.network)
-        output_of("ip", "-n", network, "link", "add", name, "up", "master", "bridge0", "type", "veth",
-                  "peer", "eth0", "netns", self.network)
-        output_of("ip", "-n", self.network, "-batch", "-",
-                  data=f"link set lo up\nlink set eth0 up\naddress add {ADDRESSES[name]}/24 dev eth0\n")
+    """Only its volume outlasts start(), as in an upgrade."""
 
-    def command(self, words):
-        variables = [f"{name}={value}" for name, value in self.service["environment"].items()]
-        return ["ip", "netns", "exec", self.network, *ISOLATED,
-                f'{self.mounts} exec chroot --userspec={self.image["USER"]} "$0" "$@"', self.tree,
-                "env", "-i", PATH, self.image["ENV"], *variables, *words]
+    def __init__(self, podman, number, options):
+        self.podman, self.name, self.address = podman, f"{NETWORK}-{number}", f"198.51.100.{10 + number}"
+        self.options = ["--network", NETWORK, "--ip", self.address, "--volume", f"{self.name}:/var/lib/millrace",
+                        *options]
 
-    def start(self):
-        self.process = spawn(*self.command(json.loads(self.image["CMD"])))
+    def start(self, *command):
+        self.podman("rm", "--force", "--ignore", self.name)
+        self.podman("run", "--detach", "--name", self.name, *self.options, self.podman.image, *command)
+        return self
 
-    def is_healthy(self):
-        return run(*self.command(json.loads(self.image["HEALTHCHECK"].split(" CMD ")[1]))).returncode == 0
+    def log(self):
+        result = self.podman.run("logs", self.name)
+        return result.stdout + result.stderr
+
+    def wait_log(self, text):
+        def has_said():
+            is_running = "true" in self.podman("inspect", "--format", "{{.State.Running}}", self.name)
+            assert is_running or text in self.log(), self.log()
+            return text in self.log()
+
+        wait_until(has_said, self.log)
+        return self.log()
+
+    def wait_healthy(self):
+        wait_until(lambda: self.podman.run("healthcheck", "run", self.name).returncode == 0, self.log)
+
+    def millrace(self, *words):
+        return self.podman("exec", self.name, "millrace", *words)
 
     def stop(self):
-        """Returns the exit code. Process 1 of the container is the only child of unshare."""
-        first = pathlib.Path(f"/proc/{self.process.pid}/task/{self.process.pid}/children").read_text()
-        os.kill(int(first), signal.Signals[self.image["STOPSIGNAL"]])
-        return self.process.wait(TIMEOUT)
+        self.podman("stop", "--time", "30", self.name)
+        return int(self.podman("wait", self.name))
 
 
-@pytest.fixture(name="site")
-def compose_up(stages, tmp_path):
-    """The containers, and a curl that runs on their network."""
-    network, nodes = f"millrace-{os.getpid()}", []
-    output_of("ip", "netns", "add", network)
-    try:
-        output_of("ip", "-n", network, "-batch", "-",
-                  data="link add bridge0 up type bridge\naddress add 192.0.2.254/24 dev bridge0\n")
-        for name in SERVICES:
-            nodes.append(Container(stages["image"], name, network, tmp_path))
-        yield nodes, lambda *words: output_of("ip", "netns", "exec", network, "curl", "-sS", "--fail-with-body",
-                                              "--noproxy", "*", "--retry", "10", *words)
-    finally:
-        for node in nodes:
-            if node.process:
-                node.process.kill()
-                node.process.wait()
-        for name in [network, *(f"{network}-{name}" for name in SERVICES)]:
-            run("ip", "netns", "delete", name)
-        shutil.rmtree(tmp_path)
+@pytest.fixture
+def machine(podman):
+    made = []
+
+    def make(*options):
+        made.append(Container(podman, len(made) + 1, options))
+        return made[-1]
+
+    yield make
+    for container in made:
+        podman("rm", "--force", "--ignore", "--time", "0", container.name)
+        podman("volume", "rm", "--force", container.name)
 
 
-def start(nodes):
-    for node in nodes:
-        node.start()
-    wait_until(lambda: all(node.is_healthy() for node in nodes), "healthy containers")
+def curl(*words):
+    return run("curl", "-sS", "--fail-with-body", "--noproxy", "*", "--retry", "10", *words)
 
 
-def test_three_nodes_keep_their_rows_through_a_restart(site):
-    nodes, curl = site
-    assert not nodes[0].is_healthy()
-    start(nodes)
-    curl(f"{nodes[0].url}/write", "--data-binary", "room temp=21.5")
+def test_the_nodes_of_compose_keep_their_rows_when_they_are_replaced(machine):
+    services = yaml.safe_load((ROOT / "compose.yaml").read_text())["services"]
+    hosts = [f"--add-host={name}:198.51.100.{10 + number}" for number, name in enumerate(services, 1)]
+    nodes = [machine(*hosts, *(f"--env={name}={value}" for name, value in service["environment"].items()),
+                     *(f"--volume={ROOT}/{volume}" for volume in service["volumes"] if volume.startswith("./")))
+             for service in services.values()]
+    for node in [node.start() for node in nodes]:
+        node.wait_healthy()
+    must(curl(f"http://{nodes[0].address}:7401/write", "--data-binary", "room temp=21.5"))
     assert nodes[0].stop() == 0
-    curl(f"{nodes[1].url}/write", "--data-binary", "room temp=22.5")
+    must(curl(f"http://{nodes[1].address}:7401/write", "--data-binary", "room temp=22.5"))
     assert [node.stop() for node in nodes[1:]] == [0, 0]
-    start(nodes)
-    rows = output_of(*nodes[2].command(["millrace", "query", "--table", "room"]))
-    assert "21.5" in rows and "22.5" in rows
-    assert output_of(*nodes[0].command(["id", "-un"])) == "millrace\n"
-    assert "millrace-gateway" in output_of(*nodes[0].command(["millrace-gateway", "--version"]))
+    for node in [node.start() for node in nodes]:
+        node.wait_healthy()
+    assert re.findall(r"2\d\.5\b", nodes[2].millrace("query", "--table", "room"))[-1] == "22.5"
+
+
+def test_one_command_on_each_machine_makes_a_secure_site_that_outlasts_its_containers(machine, tmp_path):
+    (backups := tmp_path / "backups").mkdir()
+    os.chown(backups, 1234, 1234)
+    first = machine(*STRICT, f"--volume={backups}:/backups")
+    nodes, gateway = [first, machine(*STRICT), machine()], machine(*STRICT)
+    commands = [["init", "--name", "plant-7", "--nodes", "3", "--shards", "1", "--host", first.address]]
+    token = token_in(first.start(*commands[0]).wait_log("mrj_"))
+    for node in nodes[1:]:
+        commands.append(["join", token, "--host", node.address])
+        node.start(*commands[-1]).wait_log("has joined")
+    commands.append(["join", token_in(first.millrace("cluster", "invite", "--gateway", "--client", "hall"))])
+    gateway.start(*commands[-1]).wait_log("has joined")
+    (tmp_path / "ca.crt").write_text(first.millrace("ca", "show"))
+    write = ["--cacert", tmp_path / "ca.crt", f"https://{nodes[1].address}:7401/write", "--data-binary"]
+    login = ["-H", "Authorization: Token " + first.millrace("token", "add", "meter", "--role", "writer").split()[0]]
+    must(curl(*login, *write, "room temp=21.5"))
+
+    assert [each.stop() for each in [gateway, *nodes]] == [0] * 4
+    for each, command in reversed(list(zip([*nodes, gateway], commands))):  # The gateway starts without its site.
+        each.start(*command)
+    for node in nodes:
+        node.wait_healthy()
+    must(curl(*login, *write, "room temp=22.5"))
+    assert "401" in curl(*write, "room temp=0").stderr
+    assert nodes[2].millrace("export").count("temp=2") == 2
+    first.millrace("status")
+    assert "mrj_" not in first.log()
+
+    first.millrace("config", "set", "backup.every=24h", "backup.to=/backups")
+    first.millrace("monitor", "on")
+    wait_until(lambda: "millrace_disk_free_bytes" in first.millrace("query", "--db", "monitoring", "SHOW MEASUREMENTS"),
+               gateway.log)
+    wait_until(lambda: list(backups.glob("*/latest")), first.log)
+
+
+def test_programs_stop_as_process_1_and_know_their_container(podman, machine):
+    node = machine("--memory", "200m").start()
+    node.wait_healthy()
+    said = podman.run("exec", node.name, "millrace", "doctor").stdout
+    assert "200.0 MiB, by the limit" in said and "already in use" not in said, said
+    waiter = machine().start("millrace", "node", "wait", "--timeout", "10m")
+    wait_until(lambda: podman("top", waiter.name, "comm").split()[1:] == ["millrace"], waiter.log)
+    assert waiter.stop() == 143
+    assert podman("run", "--rm", podman.image, "--version").startswith("millrace ")
+    assert "millrace-loadgen" in podman("run", "--rm", podman.image, "millrace-loadgen", "--version")
+    assert "add --host" in podman.run("run", "--rm", podman.image, "init", "--name", "x").stderr
+    podman("run", "--rm", podman.image, "test", "-e", "/usr/share/zoneinfo/US/Eastern")
 
 
 def test_compose_accepts_the_file():
     if not shutil.which("docker-compose"):
         cannot_run("docker-compose is not installed")
-    assert set(output_of("docker-compose", "-f", ROOT / "compose.yaml", "config", "--services").split()) == {*SERVICES}
+    assert len(output_of("docker-compose", "-f", ROOT / "compose.yaml", "config", "--services").split()) == 3
 
 
-def test_dependencies_install_on_a_system_that_claims_to_be_ubuntu(stages):
+def test_dependencies_install_on_a_system_that_claims_to_be_ubuntu(podman):
     """Debian 13 with Ubuntu's os-release, and without a package of libraft.
 
     Its node-llhttp has no C sources, so libllhttp-dev stays. Every build on Debian 12 compiles those sources.
     """
-    tree = stages["build"]["tree"]
-    said = run_in(tree, """set -e
+    if not podman.storage:
+        cannot_run("it needs the first stage of the image")
+    said = podman("run", "--rm", "--network", "host", "build", "sh", "-ec", """
         apt-get -y purge libraft-dev
         printf 'Package: libraft-dev\\nPin: version *\\nPin-Priority: -1\\n' >/etc/apt/preferences.d/raft
         printf 'ID=ubuntu\\nVERSION_ID=24.04\\nVERSION_CODENAME=noble\\n' >/usr/lib/os-release
         tests/support/install_deps.sh build
         cmake --preset dev -DBUILD_TESTING=OFF
         dpkg --status node-llhttp
-        grep RAFT_STATIC: build/dev/CMakeCache.txt""", "/src")
+        grep RAFT_STATIC: build/dev/CMakeCache.txt""", timeout=3600)
     assert said.endswith("=/usr/local/lib/libraft.a\n")

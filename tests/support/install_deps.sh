@@ -146,7 +146,7 @@ for purpose in "$@"; do
         $headers" ;;
     inspect) more="lintian systemd" ;;
     trees) more="git mmdebstrap" ;;
-    debian) more="docker-compose git mmdebstrap qemu-user python3-yaml" ;;
+    debian) more="containernetworking-plugins docker-compose git iptables mmdebstrap podman python3-yaml qemu-user runc" ;;
     clients) more="influxdb-client python3-influxdb python3-aioinflux collectd-core icinga2-bin" ;;
     drivers) more="default-jdk-headless libpostgresql-jdbc-java odbc-postgresql postgresql-client python3-psycopg
         python3-psycopg2 python3-pyodbc python3-sqlalchemy" ;;
@@ -155,6 +155,7 @@ for purpose in "$@"; do
     targets) more="influxdb victoria-metrics" ;;
     webhooks) more="prometheus-alertmanager"
         install_ntfy ;;
+    agents) more="haproxy prometheus" ;;
     prometheus) more="prometheus prometheus-alertmanager prometheus-node-exporter python3-numpy" ;;
     python) more="git make libpython3-dev python3-influxdb python3-pandas python3-pip python3-pytest
         python3-setuptools python3-venv python3-wheel" ;;
@@ -177,7 +178,7 @@ for purpose in "$@"; do
         install_asyncua ;;
     kubernetes) more="iproute2 libcoap3-bin openssl python3-pytest python3-yaml"
         install_kubernetes ;;
-    *) echo "$purpose: unknown; known are build, quickstart, style, quick, package, wheel, extension, arm64, armhf, test, lint, inspect, trees, debian, clients, drivers, devices, python, prometheus, webhooks, targets, browser, embedded, fleet, new-ansible, soak, arrow, spark, superset, node-opcua, asyncua, kubernetes" >&2
+    *) echo "$purpose: unknown; known are build, quickstart, style, quick, package, wheel, extension, arm64, armhf, test, lint, inspect, trees, debian, clients, drivers, devices, python, agents, prometheus, webhooks, targets, browser, embedded, fleet, new-ansible, soak, arrow, spark, superset, node-opcua, asyncua, kubernetes" >&2
         exit 2 ;;
     esac
     packages="$packages $more"

@@ -29,6 +29,8 @@
 #include "client/cli/common/cli.h"
 #include "client/cli/common/cli_size.h"
 #include "client/cli/output/cli_print.h"
+#include "client/lib/login.h"
+#include "storage/base/cgroup.h"
 #include "storage/base/clk.h"
 #include "storage/base/ram.h"
 
@@ -299,12 +301,13 @@ static void check_clock(struct doctor *doctor)
 
 static void check_memory(struct doctor *doctor)
 {
-    uint64_t bytes = ram_total_bytes("");
+    uint64_t total = ram_total_bytes(""), bytes = cgroup_memory_bytes("", total);
     char text[CLI_SIZE_SIZE];
-    bool little = bytes < MEMORY_MIN;
+    bool little = total < MEMORY_MIN || bytes < MEMORY_MIN / 4 * 3;
 
     cli_size_format(bytes, text);
-    report(doctor, little ? RESULT_WARN : RESULT_OK, "memory", "%s%s", text,
+    report(doctor, little ? RESULT_WARN : RESULT_OK, "memory", "%s%s%s", text,
+           bytes < total ? ", by the limit of the container or service" : "",
            little ? ": enough for a small site only; see Sizing in the manual" : "");
 }
 
@@ -362,9 +365,12 @@ static void check_files(struct doctor *doctor, long pid)
         (void)fclose(file);
     if (files == 0)
         return; /* It has ended, or it is another user's. */
-    report(doctor, files < FILES_MIN ? RESULT_WARN : RESULT_OK, "open files",
-           "the node may have %llu%s", files,
-           files < FILES_MIN ? ": set LimitNOFILE=1048576 in its unit" : "");
+    report(
+        doctor, files < FILES_MIN ? RESULT_WARN : RESULT_OK, "open files",
+        "the node may have %llu%s", files,
+        files < FILES_MIN
+            ? ": set LimitNOFILE=1048576 in its unit, or --ulimit nofile=1048576 for its container"
+            : "");
 }
 
 /* ---- The site ------------------------------------------------------------------------------ */
@@ -482,6 +488,20 @@ static bool is_node(const struct millrace_options *connect)
     return found;
 }
 
+/* Whether the default address is the admin socket of a running node. In a pod, that node's data may
+ * be in another directory. */
+static bool has_socket(const struct millrace_options *connect)
+{
+    struct login login;
+    bool is_path;
+
+    if (login_init(&login, NULL) != ERR_OK)
+        return false;
+    is_path = login.values[LOGIN_NODE] != NULL && login.values[LOGIN_NODE][0] == '/';
+    login_fini(&login);
+    return connect->nodes == NULL && is_path && is_node(connect);
+}
+
 /* `dir` is NULL if the user has named none. */
 static int run(struct doctor *doctor, const char *dir, const struct millrace_options *connect,
                uint16_t port)
@@ -490,7 +510,7 @@ static int run(struct doctor *doctor, const char *dir, const struct millrace_opt
     bool names_local = nodes != NULL && text_starts_with(nodes, "127.0.0.1:");
     struct millrace_options local = *connect;
     char address[32];
-    bool elsewhere;
+    bool elsewhere, is_running = dir == NULL && has_socket(connect);
     long pid;
 
     /* A node of `millrace local` has its files elsewhere, so only its port reveals it. */
@@ -500,6 +520,7 @@ static int run(struct doctor *doctor, const char *dir, const struct millrace_opt
                 (names_local || !cli_port_is_free(INADDR_ANY, port)) && is_node(&local);
     dir = dir != NULL ? dir : DATA_DIR;
     pid = find_node(dir);
+    is_running |= pid != 0;
     if (elsewhere) {
         report(doctor, RESULT_WARN, "data directory",
                "the node at %s does not use %s: pass its DATA_DIR to check the disk", local.nodes,
@@ -509,7 +530,7 @@ static int run(struct doctor *doctor, const char *dir, const struct millrace_opt
         check_disk(doctor, dir);
     }
     if (doctor->flash != NULL) {
-        json_t *node = pid != 0 ? own_status(connect) : NULL;
+        json_t *node = is_running ? own_status(connect) : NULL;
 
         check_wear(doctor, node);
         json_decref(node);
@@ -518,9 +539,9 @@ static int run(struct doctor *doctor, const char *dir, const struct millrace_opt
     check_memory(doctor);
     if (pid != 0)
         check_files(doctor, pid);
-    for (uint16_t i = 0; i < PORTS && pid == 0 && !elsewhere; i++)
+    for (uint16_t i = 0; i < PORTS && !is_running && !elsewhere; i++)
         check_port(doctor, port + i);
-    if (pid != 0 || connect->nodes != NULL)
+    if (is_running || connect->nodes != NULL)
         check_site(doctor, connect);
     if (doctor->json)
         puts("]");

@@ -71,6 +71,16 @@ static bool is_packaged(const struct run *run)
     return realpath(PACKAGE_DATA, resolved) != NULL && strcmp(resolved, run->data_dir) == 0;
 }
 
+/* The volume of a container can belong to another user than the node's files in it. */
+static bool owns_node_files(const char *data_dir)
+{
+    char path[PATH_MAX];
+    struct stat charter;
+
+    (void)snprintf(path, sizeof path, "%s/charter", data_dir);
+    return lstat(path, &charter) == 0 && charter.st_uid == geteuid();
+}
+
 static enum err prepare(struct run *run, const char *data_dir, const char *socket)
 {
     static const char *const variables[] = {"MILLRACE_TOKEN", "MILLRACE_TLS_CA",
@@ -89,7 +99,7 @@ static enum err prepare(struct run *run, const char *data_dir, const char *socke
     (void)umask(077);
     if (geteuid() == 0 && owner.st_uid != 0)
         err = become(&owner);
-    else if (geteuid() != owner.st_uid)
+    else if (geteuid() != owner.st_uid && !owns_node_files(data_dir))
         err = err_set(ERR_DENIED, "run this as root, or as the owner of %s", data_dir);
     (void)snprintf(run->socket, sizeof run->socket, "%s/admin.sock", run->data_dir);
     run->connect = (struct millrace_options){.nodes = socket, .timeout_ms = TIMEOUT_MS};

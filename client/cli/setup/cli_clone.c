@@ -13,7 +13,7 @@ struct subject {
     const struct invitation_token *token;
 };
 
-static enum err prepare_probe(const struct cli_machine *machine, const struct cli_member *member,
+static enum err prepare_probe(const struct cli_machine *machine, const struct member_file *member,
                               struct clone_probe *ret_probe)
 {
     ret_probe->listen_host = machine->settings.listen_host;

@@ -18,94 +18,11 @@
 #include "replication/restart/restart_report.h"
 #include "storage/disk/twin.h"
 
-#define MEMBER_FILE "member.json"
-#define STAGING     "joining-"
+#define STAGING "joining-"
 
-enum { MEMBER_FORMAT = 1, MEMBER_FILE_MAX = 4096 };
-
-/* ---- The member ------------------------------------------------------------------------------ */
-
-static bool is_name(const char *text, size_t size)
+enum err cli_directory_save_member(const char *dir, const struct member_file *member)
 {
-    return memchr(text, '\0', size) != NULL && (text[0] == '\0' || invitation_is_name(text));
-}
-
-bool cli_directory_is_valid_member(const struct cli_member *member)
-{
-    return is_name(member->cluster, sizeof member->cluster) && member->cluster[0] != '\0' &&
-           is_name(member->name, sizeof member->name) &&
-           is_name(member->invitation.text, sizeof member->invitation.text) &&
-           memchr(member->node.host, '\0', sizeof member->node.host) != NULL &&
-           invitation_is_host(member->node.host) && member->node.id != 0 && member->shards != 0;
-}
-
-enum err cli_directory_save_member(const char *dir, const struct cli_member *member)
-{
-    const struct site_node *node = &member->node;
-    json_t *json = json_pack(
-        "{s:i, s:s, s:s, s:s, s:I, s:I, s:I, s:s, s:i, s:i, s:i}", "format", MEMBER_FORMAT,
-        "cluster", member->cluster, "name", member->name, "invitation", member->invitation.text,
-        "shards", (json_int_t)member->shards, "producers_max", (json_int_t)member->producers_max,
-        "id", (json_int_t)node->id, "host", node->host, "native_port", node->native_port,
-        "http_port", node->http_port, "peer_port", node->peer_port);
-    char *text = json_dumps(json, 0);
-    enum err err = text == NULL
-                       ? err_set(ERR_NO_MEMORY, "no memory for " MEMBER_FILE)
-                       : twin_save(disk_system(), cli_machine_path(dir, KEYRING_FOLDER).text,
-                                   MEMBER_FILE, text, strlen(text));
-
-    free(text);
-    json_decref(json);
-    return err;
-}
-
-static bool take_text(const json_t *json, const char *key, char *ret_text, size_t size)
-{
-    return snprintf(ret_text, size, "%s", cli_json_string(json, key)) < (int)size;
-}
-
-enum err cli_directory_parse_member(struct slice text, struct cli_member *ret_member)
-{
-    json_t *json = json_loadb(text.data, text.size, 0, NULL);
-    struct cli_member member = {
-        .node = {.id = (uint16_t)cli_json_integer(json, "id"),
-                 .native_port = (uint16_t)cli_json_integer(json, "native_port"),
-                 .http_port = (uint16_t)cli_json_integer(json, "http_port"),
-                 .peer_port = (uint16_t)cli_json_integer(json, "peer_port")},
-        .shards = (uint32_t)cli_json_integer(json, "shards"),
-        .producers_max = (uint32_t)cli_json_integer(json, "producers_max")};
-    bool is_valid =
-        cli_json_integer(json, "format") == MEMBER_FORMAT &&
-        take_text(json, "cluster", member.cluster, sizeof member.cluster) &&
-        take_text(json, "name", member.name, sizeof member.name) &&
-        take_text(json, "invitation", member.invitation.text, sizeof member.invitation.text) &&
-        take_text(json, "host", member.node.host, sizeof member.node.host) &&
-        cli_directory_is_valid_member(&member);
-
-    json_decref(json);
-    if (!is_valid)
-        return err_set(ERR_CORRUPT, "it does not describe a member");
-    *ret_member = member;
-    return ERR_OK;
-}
-
-static enum err check_member(const void *bytes, size_t size)
-{
-    return cli_directory_parse_member((struct slice){bytes, size}, &(struct cli_member){0});
-}
-
-static enum err load_member(const char *dir, struct cli_member *ret_member)
-{
-    uint8_t *bytes;
-    size_t size;
-    enum err err = twin_load(disk_system(), cli_machine_path(dir, KEYRING_FOLDER).text, MEMBER_FILE,
-                             MEMBER_FILE_MAX, check_member, &bytes, &size);
-
-    if (err != ERR_OK)
-        return err;
-    err = cli_directory_parse_member((struct slice){(const char *)bytes, size}, ret_member);
-    free(bytes);
-    return err;
+    return member_file_save(cli_machine_path(dir, KEYRING_FOLDER).text, member);
 }
 
 /* ---- The survey ------------------------------------------------------------------------------ */
@@ -277,8 +194,9 @@ int cli_directory_survey(const struct cli_machine *machine, const void *input, v
     err = directory->is_half_aside || directory->keys == KEYRING_MEMBER
               ? ERR_OK
               : read_keys(dir, &part->map, directory);
-    if (directory->keys != KEYRING_NONE && load_member(dir, &directory->member) != ERR_OK)
-        directory->member = (struct cli_member){0};
+    if (directory->keys != KEYRING_NONE &&
+        member_file_load(cli_machine_path(dir, KEYRING_FOLDER).text, &directory->member) != ERR_OK)
+        directory->member = (struct member_file){0};
     if (directory->site == 0) {
         directory->site = part->map.site;
         directory->node_count = part->map.node_count;

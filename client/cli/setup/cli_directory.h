@@ -1,7 +1,7 @@
 /*
  * cli_directory.h - what `millrace init` and `millrace join` do in a node's data directory.
  *
- *    keys/member.json     which member this is (struct cli_member), beside its keys (keyring.h)
+ *    keys/member.json     which member this is (member_file.h), beside its keys (keyring.h)
  *    joining-ID/          the keys and the joiner's token for invitation ID, until the site has
  *                         admitted the node. So a refusal leaves the rest as it is.
  *    former.partial/      the old contents while they are moved; no node starts meanwhile
@@ -17,21 +17,12 @@
 
 #include "client/cli/setup/cli_machine.h"
 #include "client/common/net/keyring.h"
-#include "client/common/protocol/invitation.h"
-
-/** All that member.yaml says of a member. A backup has none of it. */
-struct cli_member {
-    struct site_node node;           /* Its ID, host and ports. */
-    char cluster[SITE_HOST_MAX];     /* cluster.id; empty if the directory has no member. */
-    char name[SITE_HOST_MAX];        /* The name that `init` gave the site; empty on other nodes. */
-    struct invitation_id invitation; /* The one that the node has used; empty for `init`. */
-    uint32_t shards, producers_max;  /* The latter is 0 if millraced.yaml determines it. */
-};
+#include "client/common/protocol/member_file.h"
 
 struct cli_directory {
     enum keyring_state keys; /* KEYRING_MEMBER also if the node has only just founded its site. */
     bool has_new_ca;         /* A founder has made a CA, as opposed to keeping a restored one. */
-    struct cli_member member;
+    struct member_file member;
     bool has_log, has_rows;
     bool is_half_aside; /* An earlier command was killed while it set the contents aside. */
     bool is_restored;   /* It comes from `millrace restore --nodes`, and has not changed since. */
@@ -49,11 +40,7 @@ int cli_directory_survey(const struct cli_machine *machine, const void *input, v
 /** Create the directory if it is missing. */
 MUST_CHECK enum err cli_directory_make(const char *dir);
 /** Write keys/member.json below `dir`. */
-MUST_CHECK enum err cli_directory_save_member(const char *dir, const struct cli_member *member);
-/** Decode that file's untrusted text. ERR_CORRUPT. */
-MUST_CHECK enum err cli_directory_parse_member(struct slice text, struct cli_member *ret_member);
-/** Whether all texts end, and need no escapes in a file. */
-bool cli_directory_is_valid_member(const struct cli_member *member);
+MUST_CHECK enum err cli_directory_save_member(const char *dir, const struct member_file *member);
 
 /** Move an old node's files into a new folder, if there are any, and print its name. ERR_BUSY: the
  * node is running. */

@@ -37,41 +37,19 @@ static enum err write_text(const char *path, struct bytes *text, mode_t mode, gi
 
 /* ---- The node -------------------------------------------------------------------------------- */
 
-/* The packaged node listens on loopback, and the node's default covers only IPv4. */
-static const char *listen_host_for(const char *configured, const char *host)
-{
-    bool is_loopback = text_starts_with(host, "127.") || strcmp(host, "localhost") == 0;
-    bool is_packaged = strcmp(configured, "127.0.0.1") == 0;
-
-    if (strchr(host, ':') != NULL && (is_packaged || configured[0] == '\0'))
-        return "::";
-    return is_packaged && !is_loopback ? "0.0.0.0" : NULL;
-}
-
 enum err cli_files_format_member(const struct cli_machine_settings *settings,
-                                 const struct cli_member *member, bool is_on_flash,
+                                 const struct member_file *member, bool is_on_flash,
                                  struct bytes *out)
 {
-    const struct site_node *node = &member->node;
-    const char *listen_host;
+    enum err err;
 
-    if (!cli_directory_is_valid_member(member))
-        return err_set(ERR_INVALID, "the site's name or the node's address is malformed");
-    cli_machine_print(out,
-                      WRITTEN ". Do not edit it: millrace join writes it again.\n"
-                              "# It replaces the sections cluster and tls of millraced.yaml.\n"
-                              "node: {id: %" PRIu64 "}\n"
-                              "cluster:\n  id: \"%s\"\n  shards: %" PRIu32 "\n  nodes:\n"
-                              "    - {id: %" PRIu64 ", host: \"%s\", native_port: %u, "
-                              "http_port: %u, peer_port: %u}\n"
-                              "tls: {managed: true}\n",
-                      node->id, member->cluster, member->shards, node->id, node->host,
-                      node->native_port, node->http_port, node->peer_port);
-    if (member->producers_max != 0)
-        cli_machine_print(out, "storage: {producers_max: %" PRIu32 "}\n", member->producers_max);
-    listen_host = listen_host_for(settings->listen_host, node->host);
-    if (listen_host != NULL)
-        cli_machine_print(out, "listen: {host: \"%s\"}\n", listen_host);
+    if (member_file_is_valid(member))
+        bytes_put_text(out,
+                       WRITTEN ". Do not edit it: millrace join writes it again.\n"
+                               "# It replaces the sections cluster and tls of millraced.yaml.\n");
+    err = member_file_put_settings(member, settings->listen_host, out);
+    if (err != ERR_OK)
+        return err;
     if (is_on_flash && !settings->has_budget)
         bytes_put_text(out, "log: {writes_per_day: 5GB}\n");
     return out->failed ? err_set(ERR_NO_MEMORY, "no memory for " CLI_MACHINE_MEMBER_FILE) : ERR_OK;

@@ -28,7 +28,7 @@ struct cli_files_site {
 
 /** Append the text of member.yaml. `is_on_flash` adds a write budget, unless one is set. */
 MUST_CHECK enum err cli_files_format_member(const struct cli_machine_settings *settings,
-                                            const struct cli_member *member, bool is_on_flash,
+                                            const struct member_file *member, bool is_on_flash,
                                             struct bytes *out);
 
 /** Put the site's CA first in tls/ca.crt, in place of any that an earlier call has put there. Once

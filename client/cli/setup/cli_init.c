@@ -219,7 +219,7 @@ static int keep_identity(struct init *init)
     const struct cli_directory *directory = &setup->directory;
     const char *known[] = {setup->member.name, directory->member.cluster,
                            setup->machine.settings.cluster};
-    struct cli_member *member = &init->setup.member;
+    struct member_file *member = &init->setup.member;
 
     if (init->shards != 0 && init->shards != directory->shards)
         return CLI_MACHINE_FAIL(&setup->machine, "the data has %" PRIu32 " shards; omit --shards",
@@ -242,7 +242,7 @@ static int choose_member(struct init *init)
 {
     struct cli_setup *setup = &init->setup;
     const struct cli_machine *machine = &setup->machine;
-    struct cli_member *member = &setup->member;
+    struct member_file *member = &setup->member;
     bool keeps_data = !init->sets_aside && setup->directory.node != 0;
     int code;
 
@@ -253,9 +253,9 @@ static int choose_member(struct init *init)
                                 machine->settings.data_dir);
     if (init->site_key_path != NULL && !keeps_data)
         return CLI_MACHINE_FAIL(machine, "--site-key needs data; first run millrace restore");
-    *member = (struct cli_member){.node = machine->settings.node,
-                                  .shards = init->shards != 0 ? (uint32_t)init->shards
-                                                              : machine->settings.shards};
+    *member = (struct member_file){.node = machine->settings.node,
+                                   .shards = init->shards != 0 ? (uint32_t)init->shards
+                                                               : machine->settings.shards};
     (void)snprintf(member->name, sizeof member->name, "%s", init->name);
     memcpy(member->cluster, member->name, sizeof member->cluster);
     code = keeps_data ? keep_identity(init) : CLI_OK;
@@ -362,7 +362,7 @@ static bool has_founded(const struct init *init)
 /* A member that has lost its name gets an error of its own from cli_setup_resume(). */
 static int refuse_unless(const struct init *init, bool is_same)
 {
-    const struct cli_member *member = &init->setup.directory.member;
+    const struct member_file *member = &init->setup.directory.member;
 
     if (is_same || member->cluster[0] == '\0')
         return CLI_OK;
@@ -497,13 +497,15 @@ static int invite_nodes(const struct cli_machine *machine, uint32_t count)
     cli_changes_note();
     code = cli_invite_create("init", m, &invitation, NULL, &made);
     if (code == CLI_OK)
-        printf("On %" PRIu32 " more machine%s, run within 24 hours:\n  sudo millrace join %s\n",
-               count, count == 1 ? "" : "s", made.token);
+        printf("On %" PRIu32 " more machine%s, run within 24 hours:\n  %s join %s%s\n", count,
+               count == 1 ? "" : "s",
+               machine->is_image ? "docker run OPTIONS IMAGE" : "sudo millrace", made.token,
+               machine->is_image ? " --host ITS_ADDRESS" : "");
     millrace_close(m);
     return code;
 }
 
-static void explain_web_ui(const struct cli_member *member)
+static void explain_web_ui(const struct member_file *member, const char *sudo)
 {
     const char *host = member->node.host;
     struct in_addr address;
@@ -511,18 +513,18 @@ static void explain_web_ui(const struct cli_member *member)
     int kept = (int)(is_v4 ? (size_t)(strrchr(host, '.') - host) : strlen(host));
 
     printf("The web UI is at https://%s%s%s:%u/. For a token to sign in with, run:\n"
-           "  sudo millrace token add viewer --role reader\n"
+           "  %smillrace token add viewer --role reader\n"
            "To open it without a warning, run these, and import the file into the browser:\n"
-           "  sudo millrace config set tls.browser_names=%.*s%s\n"
-           "  sudo millrace ca show --browser > %s-browser.crt\n",
-           is_v6 ? "[" : "", host, is_v6 ? "]" : "", member->node.http_port, kept, host,
-           is_v4 ? ".0/24" : "", member->name);
+           "  %smillrace config set tls.browser_names=%.*s%s\n"
+           "  %smillrace ca show --browser > %s-browser.crt\n",
+           is_v6 ? "[" : "", host, is_v6 ? "]" : "", member->node.http_port, sudo, sudo, kept, host,
+           is_v4 ? ".0/24" : "", sudo, member->name);
 }
 
 static int announce(const struct cli_machine *machine, const void *input, void *result)
 {
     const struct init *init = input;
-    const struct cli_member *member = &init->setup.member;
+    const struct member_file *member = &init->setup.member;
     const struct site_node *node = &member->node;
     json_t *status;
     size_t count;
@@ -538,12 +540,13 @@ static int announce(const struct cli_machine *machine, const void *input, void *
         "%u and %u.\nKeep a copy of %s/" KEYRING_FOLDER "/site.key: backups do not contain it.\n",
         node->id, member->name, node->host, node->native_port, node->http_port, node->peer_port,
         machine->settings.data_dir);
-    explain_web_ui(member);
+    explain_web_ui(member, cli_machine_sudo(machine));
     if (init->nodes > count)
         return invite_nodes(machine, (uint32_t)(init->nodes - count));
     if (count == 1)
-        puts("This node has the only copy of the data. To add nodes, run sudo millrace cluster "
-             "invite.");
+        printf("This node has the only copy of the data. To add nodes, run %smillrace cluster "
+               "invite.\n",
+               cli_machine_sudo(machine));
     return init->nodes != 0 ? cancel_earlier(machine) : CLI_OK;
 }
 

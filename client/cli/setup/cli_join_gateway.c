@@ -88,7 +88,8 @@ static int join(const struct cli_machine *machine, struct joiner *joiner)
     if (code == CLI_OK)
         printf(
             "This machine has joined as the gateway %.*s. List its devices in %s/gateway.yaml.\n",
-            (int)ACCESS_NAME_MAX, admission.client, machine->folder);
+            (int)ACCESS_NAME_MAX, admission.client,
+            machine->is_image ? "/etc/millrace" : machine->folder);
     return code;
 }
 

@@ -22,7 +22,7 @@
 #define TOKEN_FILE "token"
 
 struct admission {
-    struct cli_member member;
+    struct member_file member;
     struct cli_files_site site;
 };
 
@@ -51,7 +51,7 @@ static enum err save_response(const char *staging, const struct join_response *r
                               struct admission *admission)
 {
     const struct site_node *node = site_map_node(&response->map, response->node);
-    struct cli_member *member = &admission->member;
+    struct member_file *member = &admission->member;
     struct site_key key;
     struct bytes map = {0};
     enum err err;
@@ -107,7 +107,7 @@ static int redeem(const struct cli_machine *machine, const void *input, void *re
 
 static int install_keys(const struct cli_machine *machine, const void *input, void *result)
 {
-    const struct cli_member *member = input;
+    const struct member_file *member = input;
     const char *dir = machine->settings.data_dir;
     struct cli_machine_path staging = cli_directory_staging(machine, member->invitation);
     enum err err = cli_directory_set_aside(machine);
@@ -174,7 +174,7 @@ static bool is_of_site(const struct cli_directory *directory, const struct invit
             memcmp(hash, site->name_hash, sizeof site->name_hash) == 0);
 }
 
-static bool has_used(const struct cli_member *member, const struct invitation_token *token)
+static bool has_used(const struct member_file *member, const struct invitation_token *token)
 {
     return strcmp(member->invitation.text, cli_redeem_id(token).text) == 0;
 }

@@ -21,6 +21,7 @@
 
 #include "client/cli/common/cli_changes.h"
 #include "client/cli/output/cli_file.h"
+#include "client/common/net/keyring.h"
 #include "client/common/protocol/invitation.h"
 #include "storage/disk/file.h"
 
@@ -104,6 +105,67 @@ enum err cli_machine_write(const char *path, const struct bytes *text, mode_t mo
     if (mkdir(folder.text, 0700) == 0 && (mode & S_IROTH) != 0)
         (void)chmod(folder.text, 0755);
     return cli_file_replace(path, bytes_text(text), &access);
+}
+
+/* ---- The image ------------------------------------------------------------------------------- */
+
+/* Containerfile sets it to the volume. */
+static const char *image_volume(void)
+{
+    const char *volume = getenv("MILLRACE_IMAGE_VOLUME");
+
+    return volume != NULL && volume[0] == '/' ? volume : NULL;
+}
+
+void cli_machine_prefer_own_node(void)
+{
+    const char *socket = getenv("MILLRACE_LISTEN_ADMIN_SOCKET"),
+               *dir = getenv("MILLRACE_NODE_DATA_DIR");
+    struct cli_machine_path own;
+
+    if (image_volume() == NULL || getenv("MILLRACE_CONFIG") != NULL)
+        return;
+    own = cli_machine_path(dir != NULL ? dir : image_volume(), "admin.sock");
+    socket = socket != NULL ? socket : own.text;
+    if (access(socket, W_OK) == 0)
+        (void)setenv("MILLRACE_NODE", socket, 0);
+}
+
+const char *cli_machine_sudo(const struct cli_machine *machine)
+{
+    return machine->is_image ? "" : "sudo ";
+}
+
+static int lock_folder(struct cli_machine *machine, const char *folder)
+{
+    machine->lock_fd = open(folder, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    if (machine->lock_fd < 0 || access(folder, W_OK) != 0)
+        return CLI_MACHINE_FAIL(machine, "cannot write to %s: %s%s", folder, strerror(errno),
+                                machine->is_image ? "; mount a volume there that belongs to the "
+                                                    "container's user"
+                                                  : "");
+    if (flock(machine->lock_fd, LOCK_EX | LOCK_NB) != 0)
+        return CLI_MACHINE_FAIL(machine, "another millrace init or millrace join is running");
+    return CLI_OK;
+}
+
+static int open_image(struct cli_machine *machine, bool is_node)
+{
+    const char *data_dir = machine->settings.data_dir;
+
+    machine->is_image = machine->options.no_start = true;
+    (void)snprintf(machine->config, sizeof machine->config, "%s",
+                   cli_machine_config(machine->options.config));
+    (void)snprintf(machine->folder, sizeof machine->folder, "%s", image_volume());
+    if (is_node && cli_machine_settings_read(machine) != ERR_OK)
+        return CLI_MACHINE_FAIL(machine, "%s", err_detail());
+    machine->has_member_file = keyring_state(is_node ? data_dir : machine->folder) != KEYRING_NONE;
+    /* The container's own address is usually that of a bridge, which no other machine reaches. */
+    if (is_node && !machine->has_member_file && machine->options.host == NULL)
+        return cli_usage(machine->command,
+                         "in a container, add --host with the address at which other machines "
+                         "reach this one's published ports");
+    return lock_folder(machine, machine->folder);
 }
 
 /* ---- Opening --------------------------------------------------------------------------------- */
@@ -218,6 +280,8 @@ int cli_machine_open(struct cli_machine *machine, const char *command,
          (strchr(options->host, ':') != NULL &&
           inet_pton(AF_INET6, options->host, &(struct in6_addr){0}) != 1)))
         return cli_usage(command, "--host expects this machine's address or name, without a port");
+    if (image_volume() != NULL)
+        return open_image(machine, is_node);
     code = find_config(machine);
     machine->has_gateway =
         access(cli_machine_path(machine->folder, "gateway.yaml").text, F_OK) == 0;
@@ -227,15 +291,7 @@ int cli_machine_open(struct cli_machine *machine, const char *command,
         code = read_node(machine);
     if (code == CLI_OK)
         code = check_folder(machine);
-    if (code != CLI_OK)
-        return code;
-    machine->lock_fd = open(machine->folder, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    if (machine->lock_fd < 0 || access(machine->folder, W_OK) != 0)
-        return CLI_MACHINE_FAIL(machine, "cannot write to %s: %s", machine->folder,
-                                strerror(errno));
-    if (flock(machine->lock_fd, LOCK_EX | LOCK_NB) != 0)
-        return CLI_MACHINE_FAIL(machine, "another millrace init or millrace join is running");
-    return CLI_OK;
+    return code == CLI_OK ? lock_folder(machine, machine->folder) : code;
 }
 
 /* ---- Children -------------------------------------------------------------------------------- */

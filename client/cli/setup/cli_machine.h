@@ -8,6 +8,8 @@
  * INVARIANT  Root opens no path that the node's user can change, and starts no thread.
  * PACKAGED   With the default configuration file, the paths are those of the packages' units. With
  *            any other file, nothing outside of its folder and the data directory is changed.
+ * IMAGE      In the container image, only the volume outlasts the container, so nothing else is
+ *            written. Any user may run the commands, and the image's entry point starts the node.
  * Errors     A function that returns an exit code has printed the reason.
  * Thread     The main thread.
  */
@@ -57,8 +59,9 @@ struct cli_machine {
     const char *command;
     struct cli_machine_options options;
     char config[CLI_MACHINE_PATH_MAX], folder[CLI_MACHINE_PATH_MAX]; /* Both are absolute. */
-    bool is_packaged, has_member_file, has_gateway;
-    uid_t user; /* The node's user, and its group. */
+    bool is_packaged, is_image, has_gateway;
+    bool has_member_file; /* In the image: the volume has a member. */
+    uid_t user;           /* The node's user, and its group. */
     gid_t group, gateway_group;
     int lock_fd;                          /* Keeps a second command out, until the process ends. */
     struct cli_machine_settings settings; /* Only for a node. */
@@ -67,6 +70,11 @@ struct cli_machine {
 /** Check the privileges and the packages, and read the configuration if `is_node`. */
 int cli_machine_open(struct cli_machine *machine, const char *command,
                      const struct cli_machine_options *options, bool is_node);
+/** In the image, let commands reach the container's own node unless the user has named another. */
+void cli_machine_prefer_own_node(void);
+/** What precedes a command that the user is to run as an admin: "sudo ", or nothing in the
+ * image. */
+const char *cli_machine_sudo(const struct cli_machine *machine);
 /** The node's configuration file: `given`, or that of the package if this is NULL. */
 const char *cli_machine_config(const char *given);
 /** Whether a member.yaml lies beside this file. It needs no privileges. */

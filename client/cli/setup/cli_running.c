@@ -261,7 +261,7 @@ static void print_tolerance(const struct cli_machine *machine, size_t node_count
     }
 }
 
-int cli_running_wait_replicas(const struct cli_machine *machine, const struct cli_member *member)
+int cli_running_wait_replicas(const struct cli_machine *machine, const struct member_file *member)
 {
     struct millrace_options options = socket_of(machine, 0);
     json_t *status = NULL, *site = NULL;

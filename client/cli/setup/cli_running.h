@@ -24,7 +24,7 @@ const char *cli_running_site_name(const json_t *status);
 /** Wait until the node serves. The caller owns its status. */
 int cli_running_wait_ready(const struct cli_machine *machine, json_t **ret_status);
 /** Wait until the node has its replicas, and print which failures the site tolerates. */
-int cli_running_wait_replicas(const struct cli_machine *machine, const struct cli_member *member);
+int cli_running_wait_replicas(const struct cli_machine *machine, const struct member_file *member);
 
 /** Give the node this address in the site map, unless it has it. */
 int cli_running_move(const struct cli_machine *machine, const struct site_node *node);

@@ -121,7 +121,7 @@ static int write_member(const struct cli_setup *setup, bool *ret_needs_restart)
 
 /* A client learns of the other nodes from the first one that responds. The node may have left the
  * address that its files have. */
-static void list_nodes(const struct cli_member *member, const json_t *status,
+static void list_nodes(const struct member_file *member, const json_t *status,
                        struct cli_files_site *site)
 {
     const json_t *members = json_object_get(json_object_get(status, "site"), "nodes");
@@ -161,7 +161,7 @@ static int fetch_ca(const struct cli_machine *machine, struct millrace *m,
 
 static int complete_site(const struct cli_machine *machine, const void *input, void *result)
 {
-    const struct cli_member *member = input;
+    const struct member_file *member = input;
     struct cli_files_site *site = result;
     json_t *status = NULL;
     struct millrace *m;
@@ -287,10 +287,29 @@ static int set_up_gateway(const struct cli_setup *setup)
 static int write_client_files(const struct cli_setup *setup, bool is_last)
 {
     const struct cli_machine *machine = &setup->machine;
-    enum err err = setup->site.ca[0] != '\0' ? cli_files_write_ca(machine, &setup->site) : ERR_OK;
+    enum err err;
 
+    if (machine->is_image)
+        return CLI_OK;
+    err = setup->site.ca[0] != '\0' ? cli_files_write_ca(machine, &setup->site) : ERR_OK;
     return cli_machine_report(machine,
                               err == ERR_OK ? cli_files_write_client(machine, is_last) : err);
+}
+
+static void explain_start(const struct cli_setup *setup)
+{
+    const struct cli_machine *machine = &setup->machine;
+    /* A repeat of init with --set-aside would set the new site aside too. */
+    bool is_afresh = machine->options.set_aside && setup->member.invitation.text[0] == '\0';
+
+    printf("Node %" PRIu64 " of %s is configured.", setup->member.node.id,
+           setup->member.name[0] != '\0' ? setup->member.name : setup->member.cluster);
+    if (machine->is_image)
+        puts(setup->directory.is_running ? " Restart the container to finish." : "");
+    else
+        printf(" %s millraced --config %s, and then run this command again%s to finish.\n",
+               setup->directory.is_running ? "Restart" : "Start", machine->config,
+               is_afresh ? " without --set-aside" : "");
 }
 
 int cli_setup_activate(struct cli_setup *setup)
@@ -301,21 +320,15 @@ int cli_setup_activate(struct cli_setup *setup)
 
     if (code == CLI_OK)
         code = cli_address_save_peers(machine, setup->peers);
-    if (code == CLI_OK)
+    if (machine->is_image)
+        needs_restart = setup->has_new_keys || !setup->directory.runs_managed;
+    else if (code == CLI_OK)
         code = write_member(setup, &needs_restart);
     if (code == CLI_OK)
         code = cli_clone_record(machine);
     if (code == CLI_OK && machine->options.no_start && needs_restart) {
-        /* A repeat of init with --set-aside would set the new site aside too. */
-        bool is_afresh = machine->options.set_aside && setup->member.invitation.text[0] == '\0';
-
         cli_changes_note(); /* The command has not finished. */
-        printf("Node %" PRIu64 " of %s is configured. %s millraced --config %s, and then run this "
-               "command again%s to finish.\n",
-               setup->member.node.id,
-               setup->member.name[0] != '\0' ? setup->member.name : setup->member.cluster,
-               setup->directory.is_running ? "Restart" : "Start", machine->config,
-               is_afresh ? " without --set-aside" : "");
+        explain_start(setup);
         return CLI_OK;
     }
     if (code == CLI_OK)

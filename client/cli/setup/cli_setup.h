@@ -21,7 +21,7 @@ struct cli_setup {
     struct cli_machine machine;
     struct cli_directory directory; /* As the command has found it. */
     struct cli_clone clone;         /* Likewise; zeroed unless it has a member. */
-    struct cli_member member;       /* What the node is to be. */
+    struct member_file member;      /* What the node is to be. */
     struct cli_files_site site;     /* Its CA may be known before the node runs. */
     const char *peers;              /* Borrowed: the value of --peer, or NULL. */
     bool has_new_keys;              /* keys/ has changed, so a running node must restart. */

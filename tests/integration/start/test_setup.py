@@ -165,6 +165,19 @@ def test_a_member_gets_its_files_again_and_its_gateway_a_token(machines):
         assert_gateway_stores_a_message(machine, a)
 
 
+def test_a_member_starts_with_its_data_directory_alone(machines):
+    a, b = machines.add(), machines.add()
+    a.complete("init", "--name", "p")
+    b.complete("join", a.invite())
+    for machine in a, b:
+        assert machine.stop() == 0
+        (machine.etc / "member.yaml").unlink()
+        shutil.rmtree(machine.etc / "tls")
+        machine.boot()
+    must(b.sudo("cluster", "wait"))
+    assert len(json.loads(must(b.sudo("status", "--json")))["nodes"]) == 2
+
+
 def assert_gateway_stores_a_message(machine, node):
     port, table = machine.admin + 1, f"t{machine.number}"
     (machine.etc / "gateway.yaml").write_text(f"coap: {{host: 127.0.0.1, port: {port}, allow: [127.0.0.0/8]}}\n")

@@ -2,18 +2,18 @@
 
 #include <criterion/criterion.h>
 
-static struct cli_member golden_member(void)
+static struct member_file golden_member(void)
 {
-    struct cli_member member;
+    struct member_file member;
     struct bytes text = {0};
 
     cr_assert_eq(cli_machine_read(GOLDEN_DIR "/member_v1.json", &text), ERR_OK);
-    cr_assert_eq(cli_directory_parse_member(bytes_text(&text), &member), ERR_OK);
+    cr_assert_eq(member_file_parse(bytes_text(&text), &member), ERR_OK);
     bytes_fini(&text);
     return member;
 }
 
-static bool has_line(const struct cli_machine_settings *settings, const struct cli_member *member,
+static bool has_line(const struct cli_machine_settings *settings, const struct member_file *member,
                      bool is_on_flash, const char *line)
 {
     struct bytes text = {0};
@@ -28,7 +28,7 @@ static bool has_line(const struct cli_machine_settings *settings, const struct c
 Test(cli_files, the_golden_member_keeps_its_identity)
 {
     const struct cli_machine_settings settings = {0};
-    struct cli_member member = golden_member();
+    struct member_file member = golden_member();
 
     cr_assert_str_eq(member.invitation.text, "0a1b2c3d");
     cr_assert(has_line(&settings, &member, false,
@@ -40,7 +40,7 @@ Test(cli_files, the_golden_member_keeps_its_identity)
 Test(cli_files, flash_gets_a_budget_unless_one_is_set)
 {
     struct cli_machine_settings settings = {0};
-    struct cli_member member = golden_member();
+    struct member_file member = golden_member();
 
     cr_assert(has_line(&settings, &member, true, "log: {writes_per_day: 5GB}\n"));
     cr_assert_not(has_line(&settings, &member, false, "log:"));
@@ -52,7 +52,7 @@ Test(cli_files, only_the_packaged_listen_address_is_opened)
 {
     const struct cli_machine_settings packaged = {.listen_host = "127.0.0.1"};
     const struct cli_machine_settings chosen = {.listen_host = "10.0.0.2"};
-    struct cli_member member = golden_member();
+    struct member_file member = golden_member();
 
     cr_assert(has_line(&packaged, &member, false, "listen: {host: \"::\"}\n"));
     (void)snprintf(member.node.host, sizeof member.node.host, "10.0.0.2");
@@ -63,7 +63,7 @@ Test(cli_files, only_the_packaged_listen_address_is_opened)
 Test(cli_files, texts_from_a_step_cannot_add_settings)
 {
     const struct cli_machine_settings settings = {0};
-    struct cli_member member = golden_member();
+    struct member_file member = golden_member();
     struct bytes text = {0};
 
     (void)snprintf(member.cluster, sizeof member.cluster, "a\"\nworkers: 1");
