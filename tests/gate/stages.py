@@ -50,7 +50,7 @@ def clusters(name: str, preset: str, selection: str = "tests/integration", marks
 
 def every_feature(preset: str, selection: str = "", **options: Any) -> Step:
     return clusters(f"{preset}-clusters", preset, f"tests/clients tests/integration tests/gate {selection}", IN_GATE,
-                    jobs=3 * CORES + 2, purposes="test browser arrow lint", **options)
+                    jobs=3 * CORES + 2, purposes="test agents browser arrow lint", **options)
 
 
 def quick(preset: str, unit_preset: str) -> list[Step]:
@@ -151,7 +151,7 @@ FLEET = [fleet(f"fleet-{name}", f"-k '{files}'", PACKAGES, wants=FLEET_RELEASES)
     ("years", "TestFleet"), ("ways-back", "test_ways_back.py"),
     ("others", "not (test_playbooks.py or test_growth.py or uplinks.py or test_years.py or test_ways_back.py)"))]
 FLEET.append(fleet("fleet-older-sites", "-k TestOlderSites", PACKAGES, wants=(release("0.8.1"),)))
-FOR_CLIENTS = "test arrow browser clients devices prometheus python spark targets webhooks"
+FOR_CLIENTS = "test agents arrow browser clients devices prometheus python spark targets webhooks"
 BROWSER_FILES = [f"tests/clients/test_{name}.py" for name in (
     "wall_display", "dashboards", "web_ui", "web_alarms", "web_alarm_cases", "web_charts", "web_webhooks")]
 CLIENTS = clusters("clients", "checked", "tests/clients", "not older_release", purposes=FOR_CLIENTS)

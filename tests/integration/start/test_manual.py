@@ -6,12 +6,9 @@ network of its own, with all ports free and the addresses 10.0.0.1 to 10.0.0.3, 
 to be replaced in it. Unless it starts a site itself, one of three nodes is up. If its examples
 use `sudo`, that is instead a managed site of one node, on which `sudo millrace` is an admin.
 """
-import gzip
 import os
 import re
 import subprocess
-import tomllib
-import urllib.parse
 
 import pytest
 
@@ -117,21 +114,6 @@ def block(page, language):
     """The first block of a language on a page."""
     return re.search(rf"^```{language}\n(.*?)^```$", (ROOT / page).read_text(),
                      re.DOTALL | re.MULTILINE)[1]
-
-
-def test_telegraf_output_of_the_manual_writes(make_cluster):
-    """As the plugin does: gzip, a token, an organization, times in ns."""
-    output, = tomllib.loads(block("docs/write/line-protocol.md", "toml"))["outputs"]["influxdb_v2"]
-    cluster = make_cluster(nodes=1)
-    cluster.start()
-    assert urllib.parse.urlsplit(output["urls"][0]).path == ""
-    status, said = cluster.nodes[0].post(
-        f"/api/v2/write?bucket={output['bucket']}&org={output['organization']}",
-        gzip.compress(b"cpu,host=a usage_idle=99.5 1700000000000000000\n"),
-        {"Content-Encoding": "gzip", "Content-Type": "text/plain; charset=utf-8",
-         "Authorization": f"Token {output['token']}"})
-    assert status == 204, said
-    assert "99.5" in cluster.run("query", "--db", output["bucket"], "--table", "cpu").stdout
 
 
 def test_example_program_of_the_manual_prints_twelve_means(make_cluster):
