@@ -170,6 +170,18 @@ def test_one_command_on_each_machine_makes_a_secure_site_that_outlasts_its_conta
     wait_until(lambda: list(backups.glob("*/latest")), first.log)
 
 
+def test_a_token_outlasts_a_restart_and_wrong_addresses_are_corrected(machine):
+    first, second = machine(), machine()
+    init = ["init", "--name", "plant-7", "--nodes", "2", "--shards", "1", "--host"]
+    first.start(*init, "198.51.100.98").wait_log("mrj_")
+    token = token_in(first.start(*init, first.address).wait_log("mrj_"))
+    wait_until(lambda: first.podman.run("exec", first.name, "test", "-s", "/var/lib/millrace/setup-done").returncode == 0,
+               first.log)
+    first.start(*init, first.address).wait_healthy()
+    second.start("join", token, "--host", "198.51.100.99").wait_log("started: node 2")
+    second.start("join", token, "--host", second.address).wait_log("has joined")
+
+
 def test_programs_stop_as_process_1_and_know_their_container(podman, machine):
     node = machine("--memory", "200m").start()
     node.wait_healthy()

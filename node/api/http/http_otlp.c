@@ -80,23 +80,18 @@ static void respond_error(struct http_conn *conn, const struct http_route *route
     respond(conn, response, &body);
 }
 
-/* A client of HTTP/2 cannot read a response of HTTP/1.1. It gets the obligatory SETTINGS frame, and
- * a GOAWAY frame with the error HTTP_1_1_REQUIRED and the reason (RFC 9113, 6.8). */
+/* Once a gRPC client has had a frame of HTTP/2, even one that refuses it, it reconnects without any
+ * pause. A response of HTTP/1.1 makes it back off. */
 static void respond_http2(struct http_conn *conn)
 {
-    static const char reason[] = "Millrace supports neither gRPC nor HTTP/2: use the exporter "
-                                 "otlp_http, or set "
-                                 "OTEL_EXPORTER_OTLP_PROTOCOL=http/protobuf";
-    static const uint8_t settings[9] = {[3] = 0x4};
-    static const uint8_t go_away[17] = {[2] = 8 + sizeof reason - 1, [3] = 0x7, [16] = 0xd};
-
     metric_add(METRIC_OTLP_FAILED, 1);
-    log_every(LOG_MS, LOG_WARN, "otlp: refused a connection: %s", reason);
+    log_every(LOG_MS, LOG_WARN,
+              "otlp: refused a connection: Millrace supports neither gRPC nor HTTP/2: use the "
+              "exporter otlp_http, or set OTEL_EXPORTER_OTLP_PROTOCOL=http/protobuf");
     http_report_grpc(conn);
     bytes_clear(&conn->out);
-    bytes_put(&conn->out, settings, sizeof settings);
-    bytes_put(&conn->out, go_away, sizeof go_away);
-    bytes_put_text(&conn->out, reason);
+    bytes_put_text(&conn->out, "HTTP/1.1 505 HTTP Version Not Supported\r\nConnection: close\r\n"
+                               "Content-Length: 0\r\n\r\n");
     http_conn_end_stream(conn);
 }
 

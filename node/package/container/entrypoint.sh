@@ -13,11 +13,31 @@ trap 'exit 143' TERM INT
 is_node() { [ -e "$data/keys/site.key" ]; }
 is_gateway() { [ -e "$MILLRACE_IMAGE_VOLUME/gateway-site.yaml" ]; }
 
+# A repeat of init would cancel the token that it has printed, so each command is completed only once.
+fingerprint() { echo "$*" | sha256sum; }
+is_complete() { [ "$(cat "$data/setup-done" 2>/dev/null)" = "$(fingerprint "$@")" ]; }
+
+# A member takes a corrected address only from a join without a token.
+follow_host() {
+    before=
+    for word; do
+        case "$before $word" in
+        "--host "* | *" --host="*) millrace join --host "${word#--host=}" >/dev/null || true ;;
+        esac
+        before=$word
+    done
+}
+
 # With the node running, the same command finishes the setup, and prints what to do next.
-finish() {
+complete_setup() {
     export MILLRACE_NODE="${MILLRACE_LISTEN_ADMIN_SOCKET:-$data/admin.sock}"
+    finished=$(fingerprint "$@")
+    for word; do
+        shift
+        [ "$word" = --set-aside ] || set -- "$@" "$word"
+    done
     while millrace status >/dev/null 2>&1; [ $? = 3 ]; do sleep 0.2; done
-    millrace "$@"
+    millrace "$@" && echo "$finished" >"$data/setup-done"
 }
 
 take_backups() {
@@ -32,9 +52,11 @@ init | join)
     if ! is_node && ! is_gateway; then
         millrace "$@" &
         wait $!
+    elif is_node && ! is_complete "$@"; then
+        follow_host "$@"
     fi
     if is_node; then
-        (set +e && finish "$@") &
+        is_complete "$@" || (set +e && complete_setup "$@") &
         set -- millraced --config /etc/millrace/millraced.yaml
     elif is_gateway; then
         set -- millrace-gateway --config /etc/millrace/gateway.yaml

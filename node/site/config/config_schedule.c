@@ -268,7 +268,7 @@ static int64_t add_node(const struct schedule_record *record, const struct sched
         problem.key = "failed";
         problem.is_private = true; /* The error has paths. */
         problem.remedy = "remove the cause; it is retried in ten minutes, or at once by millrace "
-                         "backup --scheduled --now";
+                         "backup --scheduled --now DATA_DIR";
         (void)problem_add(list, problem, "it failed, and %s: %s", good, record->error);
         return 0;
     }

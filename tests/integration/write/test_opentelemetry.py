@@ -286,13 +286,12 @@ def test_an_exporter_with_a_wrong_path_counts_as_a_failure(site):
     assert site.nodes[0].metric("millrace_otlp_failed_requests_total") == before + 3
 
 
-def test_a_grpc_client_is_told_what_to_use(site):
+def test_a_grpc_client_gets_no_frame_that_would_reset_its_backoff(site):
     with socket.create_connection(("127.0.0.1", site.nodes[0].http), TIMEOUT) as connection:
         connection.sendall(b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\0\0\0\4\0\0\0\0\0")
         with connection.makefile("rb") as stream:
-            frames = stream.read()
-    assert frames[:9] == b"\0\0\0\4\0\0\0\0\0" and frames[9:13] == (len(frames) - 18).to_bytes(3, "big") + b"\7"
-    assert frames.endswith(b"OTEL_EXPORTER_OTLP_PROTOCOL=http/protobuf")
+            assert stream.read().startswith(b"HTTP/1.1 505 ")
+    assert "OTEL_EXPORTER_OTLP_PROTOCOL=http/protobuf" in site.nodes[0].log.read_text()
 
 
 def test_try_lists_rows_and_reasons_and_leaves_no_trace(site):
