@@ -37,6 +37,9 @@ options:
   name:
     description: For C(found), the site's cluster.id.
     type: str
+  shards:
+    description: For C(found), the number of shards, unless the machine has data already.
+    type: int
   host:
     description: For C(found), C(join) and C(refresh), the machine's address.
     type: str
@@ -126,10 +129,12 @@ class Member:
             self.refresh()
         else:
             self.changed = True
+            shards = None if any(KEYS.parent.glob("shard-*")) else self.given["shards"]
             with tempfile.NamedTemporaryFile("w", dir="/run") as key:
                 key.write(self.given["secret"].strip() + "\n")
                 key.flush()
                 millrace("init", "--name", self.given["name"], "--host", self.given["host"], "--yes", self.timeout,
+                         *([f"--shards={shards}"] if shards else []),
                          *([f"--site-key={key.name}"] if self.given["secret"] else []))
         self.export()
 
@@ -240,7 +245,7 @@ def main() -> None:
     module = AnsibleModule(
         {"step": {"type": "str", "required": True,
                   "choices": ["found", "invite", "join", "refresh", "export", "rotate"]},
-         "name": {"type": "str"}, "host": {"type": "str"}, "node_id": {"type": "int"},
+         "name": {"type": "str"}, "host": {"type": "str"}, "node_id": {"type": "int"}, "shards": {"type": "int"},
          "peers": {"type": "list", "elements": "str", "default": []},
          "kind": {"type": "str", "default": "node", "choices": ["node", "arbiter", "replacement"]},
          # The action plugin hides it. With no_log here, Ansible would also mask the key in the result.

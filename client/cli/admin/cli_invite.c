@@ -2,6 +2,7 @@
 
 #include <sys/random.h>
 
+#include "client/cli/admin/cli_cluster.h"
 #include "client/common/protocol/gateway_mark.h"
 #include "client/lib/call.h"
 #include "client/lib/client.h"
@@ -123,6 +124,16 @@ static enum err make_token(struct slice response, const struct invitation_site *
     return err;
 }
 
+static void warn_of_room(const char *command, struct millrace *m, uint32_t added)
+{
+    char *text = NULL;
+    json_t *status = millrace_status(m, 0, &text) == MILLRACE_OK ? json_loads(text, 0, NULL) : NULL;
+
+    cli_cluster_nodes_warn_of_room(command, json_object_get(status, "site"), added);
+    json_decref(status);
+    free(text);
+}
+
 int cli_invite_create(const char *command, struct millrace *m, const struct invitation *invitation,
                       const struct invitation_site *hosts, struct cli_invite_made *ret_made)
 {
@@ -139,6 +150,8 @@ int cli_invite_create(const char *command, struct millrace *m, const struct invi
     code = cli_invite_send(command, m, &request, &response);
     if (code == CLI_OK && make_token(bytes_text(&response), hosts, &token, ret_made) != ERR_OK)
         code = cli_error(command, CLI_FAILED, "%s", err_detail());
+    if (code == CLI_OK && invitation->kind == INVITATION_NODE)
+        warn_of_room(command, m, invitation->uses_max);
     bytes_fini(&response);
     return code;
 }

@@ -18,6 +18,7 @@
 #include "client/cli/setup/cli_uses.h"
 #include "client/common/net/site_ca.h"
 #include "client/common/net/tls_keys.h"
+#include "storage/base/integers.h"
 #include "storage/base/types.h"
 
 #define PACKAGED_URI "spiffe://localhost/site/alone/node/1" /* node/package/first-certs.sh */
@@ -29,7 +30,8 @@ static const char usage[] =
     "  --nodes N               print a token with which the site grows to N nodes (default: 1)\n"
     "  --host HOST             the address at which others reach this machine (default: its only\n"
     "                          one)\n"
-    "  --shards N              the number of shards, which only a restore changes (default: 4)\n"
+    "  --shards N              the number of shards, which only a restore changes\n"
+    "                          (default: one for each of --nodes, and at least 4)\n"
     "  --site-key FILE         after millrace restore: the copy of the old site's site.key\n"
     "  --yes                   do not ask before converting a node that has data\n"
     "  --force                 even if that cuts off clients that write without a token or TLS\n"
@@ -238,6 +240,17 @@ static int keep_identity(struct init *init)
                             setup->machine.settings.data_dir);
 }
 
+/* With a shard for each node, all nodes store equally much. Further shards would only cost time. */
+static uint32_t choose_shards(const struct init *init)
+{
+    enum { SHARDS_MIN = 4 };
+    uint32_t configured = init->setup.machine.settings.shards;
+
+    if (init->shards != 0)
+        return (uint32_t)init->shards;
+    return configured != 0 ? configured : max_u32((uint32_t)init->nodes, SHARDS_MIN);
+}
+
 static int choose_member(struct init *init)
 {
     struct cli_setup *setup = &init->setup;
@@ -253,9 +266,7 @@ static int choose_member(struct init *init)
                                 machine->settings.data_dir);
     if (init->site_key_path != NULL && !keeps_data)
         return CLI_MACHINE_FAIL(machine, "--site-key needs data; first run millrace restore");
-    *member = (struct member_file){.node = machine->settings.node,
-                                   .shards = init->shards != 0 ? (uint32_t)init->shards
-                                                               : machine->settings.shards};
+    *member = (struct member_file){.node = machine->settings.node, .shards = choose_shards(init)};
     (void)snprintf(member->name, sizeof member->name, "%s", init->name);
     memcpy(member->cluster, member->name, sizeof member->cluster);
     code = keeps_data ? keep_identity(init) : CLI_OK;

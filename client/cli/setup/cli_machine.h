@@ -47,7 +47,7 @@ struct cli_machine_options {
 struct cli_machine_settings {
     struct site_node node;                                   /* Its ID and ports. */
     char cluster[SITE_HOST_MAX], listen_host[SITE_HOST_MAX]; /* Empty if they are not set. */
-    uint32_t shards;
+    uint32_t shards;                                         /* 0: not set. */
     bool lists_others; /* It names other nodes, or sets cluster.join. */
     bool has_budget;   /* It sets log.writes_per_day. */
     char data_dir[CLI_MACHINE_PATH_MAX], socket[CLI_MACHINE_PATH_MAX + 16];

@@ -16,7 +16,7 @@
 #define UNIT_SOCKET          "/run/millrace/admin.sock"
 #define UNIT_MEMBERSHIP_FILE "/var/lib/millrace-membership/site"
 
-enum { NATIVE_PORT = 7400, HTTP_PORT = 7401, PEER_PORT = 7402, SHARDS = 4 };
+enum { NATIVE_PORT = 7400, HTTP_PORT = 7401, PEER_PORT = 7402 };
 
 /* `path` is "SECTION.KEY", which the file may also have as one key. */
 static struct yaml_value find(struct yaml_value root, const char *path)
@@ -85,7 +85,7 @@ static void read_cluster(struct yaml_value root, struct cli_machine_settings *se
     settings->lists_others =
         count > 1 || slice_is_any_case(
                          slice_from_text(yaml_config_text(find(root, "cluster.join"), "")), "true");
-    settings->shards = (uint32_t)yaml_config_int(find(root, "cluster.shards"), 1, 1024, SHARDS);
+    settings->shards = (uint32_t)yaml_config_int(find(root, "cluster.shards"), 1, 1024, 0);
     copy_text(find(root, "cluster.id"), "", settings->cluster, sizeof settings->cluster);
     copy_text(find(root, "listen.host"), "", settings->listen_host, sizeof settings->listen_host);
 }

@@ -1,5 +1,7 @@
 #include "client/common/protocol/site_change.h"
 
+#include <inttypes.h>
+#include <stdio.h>
 #include <string.h>
 
 #include "storage/base/check.h"
@@ -101,4 +103,34 @@ enum err site_change_get_outcome(const void *bytes, size_t size, struct site_out
     return reader_done(&reader)
                ? ERR_OK
                : err_set(ERR_INVALID, "malformed CHANGE_OK response of %zu bytes", size);
+}
+
+static uint32_t shards_on_fullest(uint32_t nodes, uint32_t shards, uint32_t replicas)
+{
+    return (shards * replicas + nodes - 1) / nodes;
+}
+
+bool site_change_adds_no_room(uint32_t nodes, uint32_t shards, uint32_t replicas,
+                              char ret_warning[static SITE_WARNING_MAX])
+{
+    uint32_t fullest, next = nodes;
+    char growth[64] = "";
+
+    /* Up to the replication factor, nodes are added for their copies. */
+    if (nodes <= replicas || shards == 0 || replicas == 0)
+        return false;
+    fullest = shards_on_fullest(nodes, shards, replicas);
+    if (fullest < shards_on_fullest(nodes - 1, shards, replicas))
+        return false;
+    while (next <= SITE_NODES_MAX && shards_on_fullest(next, shards, replicas) == fullest)
+        next++;
+    if (next <= SITE_NODES_MAX)
+        (void)snprintf(growth, sizeof growth, "grow to %" PRIu32 " nodes, ", next);
+    (void)snprintf(ret_warning, SITE_WARNING_MAX,
+                   "%" PRIu32 " nodes store no more than %" PRIu32
+                   ", because the fullest keeps %" PRIu32 " of the %" PRIu32
+                   " shards; for more space, %suse larger disks, or get more shards "
+                   "with millrace restore --split",
+                   nodes, nodes - 1, fullest, shards, growth);
+    return true;
 }

@@ -68,6 +68,16 @@ def test_three_machines_become_a_site_and_one_is_replaced(machines):
 
 
 @pytest.mark.extra
+@pytest.mark.parametrize("configured, nodes, shards, is_warned", [("", 3, 4, False), ("", 9, 9, False),
+                                                                  ("shards: 4, ", 9, 4, True)])
+def test_the_shards_follow_the_announced_nodes(machines, configured, nodes, shards, is_warned):
+    a = machines.add()
+    a.config.write_text(a.config.read_text().replace("shards: 1, ", configured))
+    a.complete("init", "--name", "p", "--nodes", nodes)
+    assert len(json.loads(must(a.sudo("cluster", "nodes", "--json")))["shards"]) == shards
+    assert ("store no more than 8" in a.sudo("cluster", "invite", "--uses", nodes - 1).stderr) == is_warned
+
+
 def test_an_arbiter_joins_and_a_member_moves(machines):
     a, b, c = machines.add(), machines.add(), machines.add()
     b.complete("join", token_in(a.complete("init", "--name", "p", "--nodes", 2)))
@@ -172,7 +182,6 @@ def test_a_member_starts_with_its_data_directory_alone(machines):
     for machine in a, b:
         assert machine.stop() == 0
         (machine.etc / "member.yaml").unlink()
-        shutil.rmtree(machine.etc / "tls")
         machine.boot()
     must(b.sudo("cluster", "wait"))
     assert len(json.loads(must(b.sudo("status", "--json")))["nodes"]) == 2

@@ -23,6 +23,9 @@
         folder: "{{ millrace_site_dir }}"
         name: "{{ millrace_machine.member.name | default(millrace_site) }}"
         host: "{{ millrace_own_address }}"
+        shards: >-
+          {{ millrace_settings.cluster.shards
+             | default([4, millrace_nodes | rejectattr('absent') | rejectattr('arbiter') | list | length] | max) }}
         peers: "{{ millrace_nodes | rejectattr('absent') | map(attribute='host') | reject('eq', millrace_own_address) | list }}"
         timeout: "{{ millrace_cluster_timeout | default(omit) }}"
       when:
