@@ -251,12 +251,12 @@ static int run(struct service *service, struct options *options, const struct ar
 
     turnstile_open(options->pool_threads);
     memory_open(budget_divided(options));
-    admission_set_memory(memory_budget(BUDGET_CONNECTIONS) + options->memory.connections);
+    admission_set_memory(budget_connections_max(options));
     segment_cache_limit(SEGMENT_CACHE_DIRECTORIES, memory_budget(BUDGET_SEGMENTS));
     log_info("memory.limit is %llu MiB", (unsigned long long)(options->memory.limit >> 20));
     /* One thread more than the turnstile lets in, for when a long job steps aside. */
     if (worker_pool_start(options->pool_threads + 1) != ERR_OK ||
-        memory_watch_start(budget_resident(options)) != ERR_OK) {
+        memory_watch_start(options->memory.limit) != ERR_OK) {
         log_error("%s", err_detail());
         return EXIT_FAILURE;
     }

@@ -12,9 +12,10 @@ enum {
     KERNEL_PARTS = 16, /* A control group counts sockets, page tables and unwritten pages too. */
     CONNECTION_BYTES = 8 * 1024,
     TLS_CONNECTION_BYTES = ADMISSION_TLS_BYTES,
-    SOCKET_BYTES = 4 * 1024, /* The kernel's part of either size. */
-    SERIES_BYTES = 8,        /* The memory that a catalog merge needs for each series. */
-    SEAL_SMALL_MIB = 16,     /* A smaller seal costs noticeably more for each row. */
+    /* A fifth of the budgets is fixed when a node starts, so the others have to shrink by more. */
+    SHRINK_PERCENT = 125,
+    SERIES_BYTES = 8,    /* The memory that a catalog merge needs for each series. */
+    SEAL_SMALL_MIB = 16, /* A smaller seal costs noticeably more for each row. */
 };
 
 static const struct {
@@ -38,7 +39,7 @@ static const struct {
     [BUDGET_COMPACTION] = {"compaction", 4, "segment compaction"},
 };
 
-static uint32_t connection_bytes(const struct options *options)
+uint32_t budget_connection_bytes(const struct options *options)
 {
     return options_has_tls(options) ? TLS_CONNECTION_BYTES : CONNECTION_BYTES;
 }
@@ -50,10 +51,28 @@ uint64_t budget_divided(const struct options *options)
     return limit - min_u64(options->memory.connections, limit - BUDGET_LIMIT_MIN);
 }
 
-uint64_t budget_resident(const struct options *options)
+/* What connections may take without any effect on the other budgets. */
+static uint64_t reserved_bytes(const struct options *options)
 {
-    return options->memory.limit -
-           options->memory.connections / connection_bytes(options) * SOCKET_BYTES;
+    uint64_t limit = budget_divided(options);
+
+    return budget_bytes(limit, BUDGET_CONNECTIONS) + (options->memory.limit - limit);
+}
+
+uint64_t budget_connections_max(const struct options *options)
+{
+    uint64_t reserved = reserved_bytes(options);
+    uint64_t spare = (budget_divided(options) - BUDGET_LIMIT_MIN) * 100 / SHRINK_PERCENT;
+
+    return max_u64(reserved, min_u64(options->memory.limit / 2, reserved + spare));
+}
+
+uint64_t budget_available(const struct options *options, uint64_t connections)
+{
+    uint64_t limit = budget_divided(options), used = connections * budget_connection_bytes(options);
+    uint64_t excess = used - min_u64(used, reserved_bytes(options));
+
+    return limit - min_u64(excess * SHRINK_PERCENT / 100, limit - BUDGET_LIMIT_MIN);
 }
 
 uint64_t budget_bytes(uint64_t limit, enum budget budget)
@@ -132,8 +151,7 @@ void budget_apply(struct options *options)
     options->storage.series_max = budget_series(limit, options->storage.series_max);
     lower(&options->storage.last_bytes, budget_bytes(limit, BUDGET_LAST_VALUES));
     lower(&options->storage.compact_memory, budget_bytes(limit, BUDGET_COMPACTION));
-    lower(&connections, (budget_bytes(limit, BUDGET_CONNECTIONS) + options->memory.connections) /
-                            connection_bytes(options));
+    lower(&connections, budget_connections_max(options) / budget_connection_bytes(options));
     limits->connections = (uint32_t)connections;
     lower(&limits->inflight_bytes, budget_bytes(limit, BUDGET_INFLIGHT));
     lower(&limits->body_bytes, limits->inflight_bytes);

@@ -4,6 +4,8 @@
  *     memory.limit | program, threads | kernel | connections, ingest, ..., background: by shares |
  *
  * LIMIT     memory.connections is subtracted first. Here and in memory.h, "limit" means the rest.
+ * AVAILABLE Connections may exceed their budget, up to half of memory.limit. What they leave of the
+ *           limit is *available*, and the other budgets follow that.
  * SETTINGS  A setting that bounds memory is an upper limit for its budget. budget_apply() lowers it
  *           to the budget's share, so that all code and --print-config see the effective value.
  * REPLICAS  Budgets decide what a node admits, when a leader proposes a seal, and into how many
@@ -20,6 +22,8 @@
 #define BUDGET_LIMIT_MIN (UINT64_C(48) << 20)
 /* A 32-bit process has 3 GiB of address space. Half is left for stacks, mapped files and gaps. */
 #define BUDGET_LIMIT_MAX (SIZE_MAX > UINT32_MAX ? UINT64_C(64) << 40 : UINT64_C(1536) << 20)
+
+enum { BUDGET_SOCKET_BYTES = 4 * 1024 };
 
 struct options;
 
@@ -43,8 +47,12 @@ enum budget {
 
 /** The limit that is divided into budgets: memory.limit minus memory.connections. */
 uint64_t budget_divided(const struct options *options);
-/** The limit for resident memory: memory.limit minus the kernel's part of memory.connections. */
-uint64_t budget_resident(const struct options *options);
+/** The memory of one idle connection in bytes, of which BUDGET_SOCKET_BYTES are the kernel's. */
+uint32_t budget_connection_bytes(const struct options *options);
+/** The most memory that all connections may take, in bytes. */
+uint64_t budget_connections_max(const struct options *options);
+/** What is available of the limit beside so many connections: at least BUDGET_LIMIT_MIN. */
+uint64_t budget_available(const struct options *options, uint64_t connections);
 
 /** The size of a budget in bytes, for a whole node. A limit of 0 stands for BUDGET_LIMIT_MAX. */
 uint64_t budget_bytes(uint64_t limit, enum budget budget);

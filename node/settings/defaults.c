@@ -15,7 +15,6 @@ enum {
     QUERIES_MAX = 64,
     INFLIGHT_MIB_PER_WORKER = 32, /* Enough for a body of the default limits.body_bytes. */
     CONNECTIONS_MIN = 1024,
-    CONNECTIONS_MAX = 1000000,
     HEADS_MIB_MIN = 256,
     HEADS_MIB_MAX = 1024 * 1024,
     SEAL_MIB = 16,
@@ -64,7 +63,7 @@ uint64_t defaults_inflight_bytes(const struct options *options)
 uint32_t defaults_connections(const struct options *options, uint64_t files)
 {
     return (uint32_t)clamp(open_files_divide(options, OPTIONS_NODES_MAX, files).connections,
-                           CONNECTIONS_MIN, CONNECTIONS_MAX);
+                           CONNECTIONS_MIN, OPTIONS_CONNECTIONS_MAX);
 }
 
 /* The log keeps all unsealed rows, and has to stay within its limit while seals fail. */

@@ -37,6 +37,7 @@
 
 enum {
     OPTIONS_NODES_MAX = 32,
+    OPTIONS_CONNECTIONS_MAX = 4000000,
     OPTIONS_FOUNDERS_MAX = 9,
     OPTIONS_NAME_MAX = 64, /* Limit for names and hosts, in bytes with the NUL. */
     OPTIONS_PATH_MAX = 1024,

@@ -306,11 +306,11 @@ const struct setting settings[] = {
      "Memory limit of the whole process. Settings under storage and limits that exceed their share "
      "of it are lowered."},
     {"memory.connections", SETTING_SIZE, AT(memory.connections), 0, TIB, "0", NULL,
-     "Memory reserved from memory.limit for more connections than their share allows, at 8KiB "
-     "each, or 20KiB with TLS. The rest, at least 48MiB, is divided as usual."},
+     "Memory reserved from memory.limit for connections. It is needed only to give them more than "
+     "half of that limit. The rest, at least 48MiB, is divided as usual."},
 
-    {"limits.connections", SETTING_COUNT, AT(limits.connections), 1, 1000000, "",
-     "as many as memory.limit and the hard limit on open files allow",
+    {"limits.connections", SETTING_COUNT, AT(limits.connections), 1, OPTIONS_CONNECTIONS_MAX, "",
+     "as many as half of memory.limit and the hard limit on open files allow",
      "Maximum number of open client connections on the native, HTTP, MQTT and TCP line protocol "
      "ports together. MQTT sessions leave one eighth of them, at most 256, to the other ports."},
     {"limits.body_bytes", SETTING_SIZE, AT(limits.body_bytes), 64 * KIB, GIB, "32MiB", NULL,

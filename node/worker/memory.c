@@ -4,6 +4,7 @@
 
 #include "storage/base/check.h"
 #include "storage/base/clk.h"
+#include "storage/base/integers.h"
 #include "storage/base/metric.h"
 
 enum { WANTED_S = 3 };         /* This is longer than the retry interval of waiting requests. */
@@ -11,6 +12,7 @@ enum { SHORT_MS_MAX = 10000 }; /* A burst must not take every node out of a load
 
 static struct {
     uint64_t limit;
+    _Atomic uint64_t available, peer_available;
     _Atomic enum memory_pressure pressure;
     _Atomic uint64_t short_ns;   /* Since when the pressure is MEMORY_SHORT; 0: it is not. */
     _Atomic uint64_t peer_limit; /* The lowest limit that a peer has reported. */
@@ -19,12 +21,16 @@ static struct {
         _Atomic uint64_t wanted_ns; /* Until when the budget counts as wanted. */
         _Atomic uint64_t exempt;
     } used[BUDGETS];
-} memory = {.limit = BUDGET_LIMIT_MAX, .peer_limit = UINT64_MAX};
+} memory = {.limit = BUDGET_LIMIT_MAX,
+            .available = BUDGET_LIMIT_MAX,
+            .peer_available = UINT64_MAX,
+            .peer_limit = UINT64_MAX};
 
 void memory_open(uint64_t limit)
 {
     CHECK(limit >= BUDGET_LIMIT_MIN);
     memory.limit = limit;
+    memory_set_available(limit);
 }
 
 uint64_t memory_limit(void)
@@ -32,9 +38,21 @@ uint64_t memory_limit(void)
     return memory.limit;
 }
 
+void memory_set_available(uint64_t bytes)
+{
+    CHECK(bytes >= BUDGET_LIMIT_MIN && bytes <= memory.limit);
+    if (bytes != memory_available()) /* All workers keep reading this cache line. */
+        atomic_store_explicit(&memory.available, bytes, memory_order_relaxed);
+}
+
+uint64_t memory_available(void)
+{
+    return atomic_load_explicit(&memory.available, memory_order_relaxed);
+}
+
 uint64_t memory_budget(enum budget budget)
 {
-    return budget_bytes(memory.limit, budget);
+    return budget_bytes(memory_available(), budget);
 }
 
 /* ---- Counting ------------------------------------------------------------------------------ */
@@ -141,4 +159,16 @@ uint64_t memory_site_limit(void)
     uint64_t peer_limit = atomic_load_explicit(&memory.peer_limit, memory_order_relaxed);
 
     return peer_limit < memory.limit ? peer_limit : memory.limit;
+}
+
+void memory_set_peer_available(uint64_t bytes)
+{
+    atomic_store_explicit(&memory.peer_available, bytes, memory_order_relaxed);
+}
+
+uint64_t memory_site_available(void)
+{
+    uint64_t peers = atomic_load_explicit(&memory.peer_available, memory_order_relaxed);
+
+    return min_u64(min_u64(peers, memory_available()), memory_site_limit());
 }

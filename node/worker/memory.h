@@ -8,6 +8,8 @@
  * SHORT    The budgets do not cover every allocation, so memory_watch.h measures the process. While
  *          it is near its limit, memory is *short* and nothing fits, until seals and clients have
  *          freed some.
+ * SHRINK   Many connections lower what is *available* of the limit, and so all budgets. Limits on
+ *          what is stored, such as series and names, follow only the limit itself.
  * SITE     Every replica holds what a leader admits until that leader proposes a seal. Nodes
  *          therefore report their limits to each other, and leaders use the lowest limit of any
  *          data node that is not dead.
@@ -32,7 +34,10 @@ enum { MEMORY_SMALL = 16 * 1024 };
 /** Set memory.limit, before other threads run. */
 void memory_open(uint64_t limit);
 uint64_t memory_limit(void);
-/** The size of one of this process's budgets, in bytes. */
+/** Set what the connections leave of the limit; see budget_available(). */
+void memory_set_available(uint64_t bytes);
+uint64_t memory_available(void);
+/** The present size of one of this process's budgets, in bytes. */
 uint64_t memory_budget(enum budget budget);
 
 uint64_t memory_used(enum budget budget);
@@ -66,5 +71,8 @@ MUST_CHECK enum err memory_check_ready(void);
 void memory_set_peer_limit(uint64_t limit);
 /** The lowest memory limit among this node and its peers. */
 uint64_t memory_site_limit(void);
+/** The same two for the available memory. */
+void memory_set_peer_available(uint64_t bytes);
+uint64_t memory_site_available(void);
 
 #endif

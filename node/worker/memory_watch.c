@@ -12,6 +12,7 @@
 #include "node/worker/spill.h"
 #include "storage/base/clk.h"
 #include "storage/base/huge_kept.h"
+#include "storage/base/integers.h"
 #include "storage/base/log_line.h"
 
 enum {
@@ -33,6 +34,7 @@ static struct {
     /* Kept open, so that it still works when descriptors have run out; -1: it is not open. */
     int statm;
     uint64_t limit;
+    _Atomic uint64_t connections, sockets; /* In bytes; the former include the latter. */
     uv_thread_t thread;
     uv_mutex_t lock;
     uv_cond_t wake;
@@ -43,7 +45,8 @@ struct resident {
     uint64_t all, own; /* In bytes, with and without mapped files; 0: not known. */
 };
 
-static struct resident measure(void)
+/* Without the `idle` bytes of connections. */
+static struct resident measure(uint64_t idle)
 {
     uint64_t page = (uint64_t)sysconf(_SC_PAGESIZE), all, files;
     char text[128] = "", *at;
@@ -53,7 +56,9 @@ static struct resident measure(void)
     (void)strtoull(text, &at, 10);
     all = strtoull(at, &at, 10);
     files = strtoull(at, &at, 10);
-    return (struct resident){all * page, (all - files) * page};
+    /* Connections may take less than they are counted with, and 0 would mean unknown. */
+    idle = min_u64(idle, (all - files - 1) * page);
+    return (struct resident){all * page - idle, (all - files) * page - idle};
 }
 
 static enum memory_pressure pressure_of(uint64_t own, uint64_t limit)
@@ -67,21 +72,23 @@ static enum memory_pressure pressure_of(uint64_t own, uint64_t limit)
  * which is about the least time in which the process could reach its limit. */
 static uint64_t check_memory(void)
 {
-    uint64_t limit = watch.limit, pause_ms;
-    struct resident resident = measure();
+    uint64_t connections = min_u64(watch.connections, watch.limit - BUDGET_LIMIT_MIN / 2);
+    uint64_t idle = connections - min_u64(connections, watch.sockets);
+    uint64_t limit = watch.limit - connections, pause_ms;
+    struct resident resident = measure(idle);
 
     spill_tidy(resident.all > limit / 8 * 5);
     (void)huge_kept_tidy(resident.all > 0 && resident.all <= limit / 8 * 5, clk_coarse_ms());
     if (resident.all > limit / 8 * 5) {
         (void)mallctl("arena.4096.purge", NULL, NULL, NULL, 0); /* MALLCTL_ARENAS_ALL. */
-        resident = measure();
+        resident = measure(idle);
     }
     memory_set_pressure(pressure_of(resident.own, limit));
     if (memory_is_short())
         log_every(LINE_MS, LOG_WARN,
                   "memory is low, so writes and large queries are delayed: %" PRIu64 " of %" PRIu64
                   " MiB are in use (memory.limit)",
-                  resident.own >> 20, limit >> 20);
+                  (resident.own + connections) >> 20, watch.limit >> 20);
     pause_ms = PAUSE_MS_MIN + (resident.all < limit ? (limit - resident.all) / GROWTH_PER_MS : 0);
     return pause_ms < PAUSE_MS_MAX ? pause_ms : PAUSE_MS_MAX;
 }
@@ -129,6 +136,12 @@ enum err memory_watch_start(uint64_t limit)
         uv_thread_create(&watch.thread, run, NULL) != 0)
         return err_set(ERR_NO_MEMORY, "no thread to watch the memory");
     return ERR_OK;
+}
+
+void memory_watch_set_connections(uint32_t count, uint32_t bytes_each)
+{
+    watch.connections = (uint64_t)count * bytes_each;
+    watch.sockets = (uint64_t)count * BUDGET_SOCKET_BYTES;
 }
 
 void memory_watch_stop(void)

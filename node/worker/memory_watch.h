@@ -24,6 +24,9 @@
 
 /** Start the thread. `limit` is in bytes. ERR_NO_MEMORY: the thread cannot be created. */
 MUST_CHECK enum err memory_watch_start(uint64_t limit);
+/** Nothing can free the memory of connections, so it counts neither as used nor as part of the
+ * limit. Any thread. */
+void memory_watch_set_connections(uint32_t count, uint32_t bytes_each);
 void memory_watch_stop(void);
 
 #endif

@@ -166,8 +166,9 @@ struct node {
     atomic_bool seals_fail[NODE_GROUPS_MAX]; /* By group: its last seal here has failed. */
     struct {
         uint64_t at_ms;
-        bool had_problems; /* Then the peers must be told when the problems are over. */
-    } last_report;         /* The last FRAME_DAMAGED that was sent. Worker 0's. */
+        bool had_problems;    /* Then the peers must be told when the problems are over. */
+    } last_report;            /* The last FRAME_DAMAGED that was sent. Worker 0's. */
+    uint64_t reported_weight; /* Of the connections, at the last FRAME_MEMORY. Worker 0's. */
     uv_mutex_t board_lock;
     struct board_group *board; /* Owned, by group. Under board_lock. */
 };

@@ -47,7 +47,8 @@ static struct kind {
     [REPORT_PORT_WARNING] = KIND(.what = "warnings of ports", .count_max = 64),
     [REPORT_PORT_LOSS] = KIND(.what = "losses of ports", .count_max = 256),
     [REPORT_PORT_FAULT] = KIND(.what = "faults of ports", .count_max = 8),
-    [REPORT_SENDER] = KIND(.what = "senders", .count_max = 32768, .is_sample = true),
+    [REPORT_SENDER] =
+        KIND(.what = "senders", .count_max = REPORT_TABLE_SENDERS_MAX, .is_sample = true),
     [REPORT_SENDER_ALIAS] =
         KIND(.what = "tokens and addresses", .count_max = 65536, .is_sample = true),
     [REPORT_SENDER_REFUSED] = KIND(.what = "refused senders", .count_max = 1024),

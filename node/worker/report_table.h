@@ -56,7 +56,7 @@ enum report_kind {
     REPORT_KINDS
 };
 
-enum { REPORT_TABLE_LOSS_SHOWN_MS = 10 * 60 * 1000 };
+enum { REPORT_TABLE_LOSS_SHOWN_MS = 10 * 60 * 1000, REPORT_TABLE_SENDERS_MAX = 32768 };
 
 /** Which report is written, when, and for how long. */
 struct report_slot {

@@ -50,7 +50,7 @@ uint32_t senders_deliver(const struct senders_peer *sender, uint64_t now_ms);
 
 enum senders_reason {
     SENDERS_HANDSHAKE, /* Its TLS handshake has failed. */
-    SENDERS_PLAINTEXT, /* It has tried to write without TLS, or with a protocol that the port lacks. */
+    SENDERS_PLAINTEXT, /* It has written without TLS, or with a protocol that the port lacks. */
     SENDERS_LOGIN,     /* It may not connect, or is not authenticated. */
     SENDERS_PROBE,     /* It has tried an encoding, and will probably fall back on another. */
     SENDERS_ROWS,      /* None of its rows were stored. The port itself warns of that. */

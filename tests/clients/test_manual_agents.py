@@ -102,8 +102,9 @@ def plant(site, port):
               **yaml.safe_load(made.example("reference/metrics.md", "yaml")),
               "rule_files": [str(ROOT / "ansible/roles/observe/files/alerts.yml")],
               "global": {"scrape_interval": "2s", "external_labels": {"monitor": "example"}}}
-    with daemon("haproxy", "-q", "-f", site.dir / "haproxy.cfg"), prometheus(site.dir / "prometheus", port + 1, **config):
-        yield made
+    with daemon("haproxy", "-q", "-f", site.dir / "haproxy.cfg"):
+        with prometheus(site.dir / "prometheus", made.prometheus, **config):
+            yield made
 
 
 def samples(result):

@@ -22,7 +22,8 @@ STRICT = ["--user", "1234:1234", "--read-only", "--read-only-tmpfs=false", "--ca
 class Podman:
     def __init__(self, folder):
         self.image = os.environ.get("MILLRACE_IMAGE", "millrace")
-        self.storage = [] if "MILLRACE_IMAGE" in os.environ else ["--root", folder / "root", "--runroot", folder / "run"]
+        own = ["--root", folder / "root", "--runroot", folder / "run"]
+        self.storage = [] if "MILLRACE_IMAGE" in os.environ else own
         files = resource.getrlimit(resource.RLIMIT_NOFILE)[1]
         # crun refuses hybrid control groups, and Podman's default limits exceed those of a sandbox.
         (folder / "containers.conf").write_text(
@@ -40,8 +41,8 @@ class Podman:
         server = output_of("apt-get", "indextargets", "--format", "$(REPO_URI)", "Label: Debian").split()[0]
         # The image lacks this machine's configuration of npm, so it gets the package that was downloaded with it.
         output_of("mmdebstrap", "--variant=minbase", "--dpkgopt=force-unsafe-io",
-                  f'--customize-hook=mkdir -p "$1{UPLOT}" && cp -a {UPLOT}/. "$1{UPLOT}"', "trixie", folder / "base.tar",
-                  f"deb {server} trixie main")
+                  f'--customize-hook=mkdir -p "$1{UPLOT}" && cp -a {UPLOT}/. "$1{UPLOT}"',
+                  "trixie", folder / "base.tar", f"deb {server} trixie main")
         self("import", "--change", "ENV PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin", folder / "base.tar",
              "docker.io/library/debian:13-slim")
         for target in ["--target", "build", "--tag", "build"], ["--tag", self.image]:
@@ -175,8 +176,8 @@ def test_a_token_outlasts_a_restart_and_wrong_addresses_are_corrected(machine):
     init = ["init", "--name", "plant-7", "--nodes", "2", "--shards", "1", "--host"]
     first.start(*init, "198.51.100.98").wait_log("mrj_")
     token = token_in(first.start(*init, first.address).wait_log("mrj_"))
-    wait_until(lambda: first.podman.run("exec", first.name, "test", "-s", "/var/lib/millrace/setup-done").returncode == 0,
-               first.log)
+    is_done = "exec", first.name, "test", "-s", "/var/lib/millrace/setup-done"
+    wait_until(lambda: first.podman.run(*is_done).returncode == 0, first.log)
     first.start(*init, first.address).wait_healthy()
     second.start("join", token, "--host", "198.51.100.99").wait_log("started: node 2")
     second.start("join", token, "--host", second.address).wait_log("has joined")

@@ -94,9 +94,10 @@ void conn_stop_probes(struct conn *conn)
     (void)conn;
 }
 
-uint32_t conn_handshakes(void)
+bool conn_is_in_handshake(const struct conn *conn)
 {
-    return 0;
+    (void)conn;
+    return false;
 }
 
 struct sockaddr_storage conn_remote(const struct conn *conn)

@@ -58,7 +58,7 @@ int cli_cluster_nodes(struct millrace *m, bool json);
 int cli_cluster_nodes_fetch(const char *command, struct millrace *m, json_t **ret_site);
 /** Warn if the last of `added` more data nodes would not relieve the fullest one. `site` may be
  * NULL. */
-void cli_cluster_nodes_warn_of_room(const char *command, const json_t *site, uint32_t added);
+void cli_cluster_nodes_warn_of_capacity(const char *command, const json_t *site, uint32_t added);
 /** Print a table of moves. Returns false if memory was short. */
 MUST_CHECK bool cli_cluster_nodes_print_moves(const json_t *moves);
 

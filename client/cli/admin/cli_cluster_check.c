@@ -234,7 +234,7 @@ int cli_cluster_check(struct millrace *m, bool json)
     } else {
         print(result);
     }
-    cli_cluster_nodes_warn_of_room("cluster", newest_map(json_object_get(site, "nodes")), 1);
+    cli_cluster_nodes_warn_of_capacity("cluster", newest_map(json_object_get(site, "nodes")), 1);
     json_decref(result);
     json_decref(site);
     return ok ? CLI_OK : CLI_FAILED;

@@ -260,7 +260,7 @@ int cli_cluster_nodes(struct millrace *m, bool json)
     return code;
 }
 
-void cli_cluster_nodes_warn_of_room(const char *command, const json_t *site, uint32_t added)
+void cli_cluster_nodes_warn_of_capacity(const char *command, const json_t *site, uint32_t added)
 {
     char warning[SITE_WARNING_MAX];
     uint32_t nodes = added;
@@ -269,7 +269,8 @@ void cli_cluster_nodes_warn_of_room(const char *command, const json_t *site, uin
 
     json_array_foreach(json_object_get(site, "nodes"), at, node) nodes +=
         !cli_json_flag(node, "arbiter") && strcmp(cli_json_string(node, "state"), "leaving") != 0;
-    if (site_change_adds_no_room(nodes, (uint32_t)json_array_size(json_object_get(site, "shards")),
-                                 (uint32_t)cli_json_integer(site, "replicas"), warning))
+    if (site_change_adds_no_capacity(nodes,
+                                     (uint32_t)json_array_size(json_object_get(site, "shards")),
+                                     (uint32_t)cli_json_integer(site, "replicas"), warning))
         cli_error(command, 0, "warning: %s", warning);
 }

@@ -124,12 +124,12 @@ static enum err make_token(struct slice response, const struct invitation_site *
     return err;
 }
 
-static void warn_of_room(const char *command, struct millrace *m, uint32_t added)
+static void warn_of_capacity(const char *command, struct millrace *m, uint32_t added)
 {
     char *text = NULL;
     json_t *status = millrace_status(m, 0, &text) == MILLRACE_OK ? json_loads(text, 0, NULL) : NULL;
 
-    cli_cluster_nodes_warn_of_room(command, json_object_get(status, "site"), added);
+    cli_cluster_nodes_warn_of_capacity(command, json_object_get(status, "site"), added);
     json_decref(status);
     free(text);
 }
@@ -151,7 +151,7 @@ int cli_invite_create(const char *command, struct millrace *m, const struct invi
     if (code == CLI_OK && make_token(bytes_text(&response), hosts, &token, ret_made) != ERR_OK)
         code = cli_error(command, CLI_FAILED, "%s", err_detail());
     if (code == CLI_OK && invitation->kind == INVITATION_NODE)
-        warn_of_room(command, m, invitation->uses_max);
+        warn_of_capacity(command, m, invitation->uses_max);
     bytes_fini(&response);
     return code;
 }

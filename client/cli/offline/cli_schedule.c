@@ -75,10 +75,10 @@ static bool is_packaged(const struct run *run)
 static bool owns_node_files(const char *data_dir)
 {
     char path[PATH_MAX];
-    struct stat charter;
+    struct stat status;
 
     (void)snprintf(path, sizeof path, "%s/charter", data_dir);
-    return lstat(path, &charter) == 0 && charter.st_uid == geteuid();
+    return lstat(path, &status) == 0 && status.st_uid == geteuid();
 }
 
 static enum err prepare(struct run *run, const char *data_dir, const char *socket)

@@ -10,7 +10,8 @@
  *     only spare connections                          the same for the ADMISSION_NEWEST of a sweep,
  *                                                     and ADMISSION_FULL_MS for all older ones
  *
- * Time for which the node itself has kept a handshake waiting does not count.
+ * Time for which the node itself has kept a handshake waiting does not count, and such a handshake
+ * gets at least ADMISSION_HURRIED_MS.
  *
  * Thread  That of the connections.
  */
@@ -26,13 +27,15 @@ enum {
     ADMISSION_FULL_MS = 1000,
     ADMISSION_NEWEST = 256,
     ADMISSION_TLS_BYTES = 20 * 1024, /* An idle connection with TLS, including its socket. */
-    ADMISSION_CLOSES_MAX = 2048, /* In one sweep, so that closing them does not stall the loop. */
+    /* A port looks at so many of its connections in one turn, so that no number of them stalls the
+     * loop. */
+    ADMISSION_SLICE = 2048,
 };
 
 /** One sweep over the unauthenticated connections of a port and worker. Its members are private. */
 struct admission {
     bool is_full, lacks_memory;
-    uint32_t seen, late;
+    uint32_t seen;
 };
 
 /** Of `max` connections, this many are kept from MQTT for the other ports. As many again are kept
@@ -43,7 +46,13 @@ uint32_t admission_spare(uint32_t max);
  * it before the first port opens. */
 void admission_set_memory(uint64_t bytes);
 
-/** Begin a sweep on a node that has `open` of its `max` connections. */
+/** So many idle connections take the memory of the `open` ones with their handshakes. */
+uint64_t admission_weight(uint32_t open);
+/** For how many handshakes at once there is memory beside `open` connections. */
+uint32_t admission_handshakes_max(uint32_t open);
+
+/** Begin a sweep over at most ADMISSION_SLICE connections, on a node that has `open` of its `max`
+ * connections. */
 struct admission admission_begin(uint32_t open, uint32_t max);
 
 /** Whether to close a connection that has been unauthenticated for `age_ms`. Call it for each such

@@ -163,11 +163,6 @@ uint64_t conn_delay_ms(const struct conn *conn)
     return conn->tls == NULL ? 0 : conn_tls_delay_ms(conn->tls);
 }
 
-uint32_t conn_handshakes(void)
-{
-    return conn_tls_handshakes();
-}
-
 const struct identity *conn_identity(const struct conn *conn)
 {
     return conn->tls == NULL ? NULL : conn_tls_identity(conn->tls);

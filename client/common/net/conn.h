@@ -126,9 +126,6 @@ bool conn_is_in_handshake(const struct conn *conn);
 /** For how long its handshake has waited for the loop to begin it (tls_loop.h). */
 uint64_t conn_delay_ms(const struct conn *conn);
 
-/** How many handshakes of this process have begun and are not complete. Any thread. */
-uint32_t conn_handshakes(void);
-
 /** Who the other side is, borrowed; NULL: it does without TLS, or has no certificate. */
 const struct identity *conn_identity(const struct conn *conn);
 

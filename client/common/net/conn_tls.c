@@ -58,7 +58,7 @@ struct conn_tls {
     bool understood;
     bool handing_out; /* The user is being given bytes. */
     bool is_sealed;   /* `stream.out` has the rest of what conn_tls_write_now() was given. */
-    bool is_counted;  /* It counts in `handshakes`. */
+    bool is_counted;  /* It counts in tls_loop_handshakes(). */
     bool is_rejected; /* One side has found fault with the handshake. */
     struct sm sm;
     struct tls_stream stream; /* It has no session until the handshake begins. */
@@ -71,14 +71,10 @@ struct conn_tls {
     size_t unasked; /* Bytes of ours that the user did not write, and the socket has not taken. */
 };
 
-static atomic_uint handshakes; /* Those in flight, of all loops. */
-
 static void count_handshake(struct conn_tls *of, bool is_in_flight)
 {
-    if (is_in_flight && !of->is_counted)
-        (void)atomic_fetch_add_explicit(&handshakes, 1, memory_order_relaxed);
-    else if (!is_in_flight && of->is_counted)
-        (void)atomic_fetch_sub_explicit(&handshakes, 1, memory_order_relaxed);
+    if (is_in_flight != of->is_counted)
+        tls_loop_count_handshake(is_in_flight);
     of->is_counted = is_in_flight;
 }
 
@@ -600,11 +596,6 @@ bool conn_tls_is_in_handshake(const struct conn_tls *of)
 uint64_t conn_tls_delay_ms(const struct conn_tls *of)
 {
     return is_new(of) ? uv_now(of->conn->handle.loop) - of->arrived_ms : of->delay_ms;
-}
-
-uint32_t conn_tls_handshakes(void)
-{
-    return atomic_load_explicit(&handshakes, memory_order_relaxed);
 }
 
 const struct identity *conn_tls_identity(const struct conn_tls *of)

@@ -80,7 +80,6 @@ bool conn_tls_is_rejected(const struct conn_tls *of);
 /** See the functions of conn.h with these names. */
 bool conn_tls_is_in_handshake(const struct conn_tls *of);
 uint64_t conn_tls_delay_ms(const struct conn_tls *of);
-uint32_t conn_tls_handshakes(void);
 
 /** Who the other side is; NULL: it has no certificate, or has not shown it yet. */
 const struct identity *conn_tls_identity(const struct conn_tls *of);

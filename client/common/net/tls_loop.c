@@ -1,13 +1,17 @@
 #include "client/common/net/tls_loop.h"
 
+#include <stdatomic.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "storage/base/clk.h"
 #include "storage/base/integers.h"
 
+enum { RETRY_MS = 10, HANDSHAKES_SPARE = 32 };
+
 struct tls_loop {
-    uv_idle_t runner; /* Active while jobs are queued. */
+    uv_idle_t runner; /* Active while queued jobs can run. */
+    uv_timer_t retry; /* Active while handshakes wait for others to end, perhaps on other loops. */
     uv_timer_t timer; /* Active while `unchecked` has jobs. */
     uint32_t users, handles;
     struct list queues[TLS_QUEUES];
@@ -39,11 +43,41 @@ struct tls_trust tls_loop_trust(struct tls_loop *shared, struct tls *tls)
     return shared->trust;
 }
 
+/* ---- Handshakes ---------------------------------------------------------------------------- */
+
+static atomic_uint handshakes, handshakes_max = UINT32_MAX;
+
+void tls_loop_count_handshake(bool has_begun)
+{
+    if (has_begun)
+        (void)atomic_fetch_add_explicit(&handshakes, 1, memory_order_relaxed);
+    else
+        (void)atomic_fetch_sub_explicit(&handshakes, 1, memory_order_relaxed);
+}
+
+uint32_t tls_loop_handshakes(void)
+{
+    return atomic_load_explicit(&handshakes, memory_order_relaxed);
+}
+
+void tls_loop_limit_handshakes(uint32_t max)
+{
+    atomic_store_explicit(&handshakes_max, max, memory_order_relaxed);
+}
+
+static bool may_run(enum tls_queue queue)
+{
+    uint64_t max = atomic_load_explicit(&handshakes_max, memory_order_relaxed);
+
+    return queue <= TLS_QUEUE_BEGUN ||
+           tls_loop_handshakes() < max + (queue == TLS_QUEUE_MQTT ? 0 : HANDSHAKES_SPARE);
+}
+
 /* ---- Jobs ---------------------------------------------------------------------------------- */
 
-static void run_until(struct list *queue, uint64_t end_ns)
+static void run_until(struct list *queue, enum tls_queue kind, uint64_t end_ns)
 {
-    while (!list_is_empty(queue)) {
+    while (!list_is_empty(queue) && may_run(kind)) {
         struct list *first = list_pop(queue);
         struct tls_job *job = CONTAINER_OF(first, struct tls_job, link);
 
@@ -53,13 +87,22 @@ static void run_until(struct list *queue, uint64_t end_ns)
     }
 }
 
-static bool has_jobs(const struct tls_loop *shared)
+static bool has_jobs(const struct tls_loop *shared, bool that_may_run)
 {
-    for (unsigned i = 0; i < TLS_QUEUES; i++) {
-        if (!list_is_empty(&shared->queues[i]))
+    for (enum tls_queue i = 0; i < TLS_QUEUES; i++) {
+        if (!list_is_empty(&shared->queues[i]) && (!that_may_run || may_run(i)))
             return true;
     }
     return false;
+}
+
+static void run_cb(uv_idle_t *runner);
+
+static void retry_cb(uv_timer_t *retry)
+{
+    struct tls_loop *shared = retry->data;
+
+    (void)uv_idle_start(&shared->runner, run_cb);
 }
 
 static void run_cb(uv_idle_t *runner)
@@ -68,16 +111,19 @@ static void run_cb(uv_idle_t *runner)
     uint64_t now_ns, share_ns;
 
     list_splice(&shared->input, &shared->queues[TLS_QUEUE_INPUT]);
-    run_until(&shared->input, UINT64_MAX);
+    run_until(&shared->input, TLS_QUEUE_INPUT, UINT64_MAX);
     now_ns = clk_now_ns();
     share_ns = max_u64(now_ns - shared->yielded_ns, TLS_LOOP_SHARE_MS_MIN * NS_PER_MS);
     share_ns = min_u64(share_ns, TLS_LOOP_SHARE_MS_MAX * NS_PER_MS);
-    for (unsigned i = TLS_QUEUE_CHECK; i < TLS_QUEUES; i++)
-        run_until(&shared->queues[i], now_ns + share_ns);
+    for (enum tls_queue i = TLS_QUEUE_CHECK; i < TLS_QUEUES; i++)
+        run_until(&shared->queues[i], i, now_ns + share_ns);
     forget_trust(shared);
     shared->yielded_ns = clk_now_ns();
-    if (!has_jobs(shared))
-        (void)uv_idle_stop(runner);
+    if (has_jobs(shared, true))
+        return;
+    (void)uv_idle_stop(runner);
+    if (has_jobs(shared, false))
+        (void)uv_timer_start(&shared->retry, retry_cb, RETRY_MS, 0);
 }
 
 void tls_loop_queue(struct tls_loop *shared, enum tls_queue queue, struct tls_job *job)
@@ -115,9 +161,10 @@ static struct tls_loop *new_shared(uv_loop_t *loop)
     memset(shared, 0, sizeof *shared);
     CHECK(uv_idle_init(loop, &shared->runner) == 0);
     CHECK(uv_timer_init(loop, &shared->timer) == 0);
+    CHECK(uv_timer_init(loop, &shared->retry) == 0);
     uv_unref((uv_handle_t *)&shared->timer);
-    shared->runner.data = shared->timer.data = shared;
-    shared->handles = 2;
+    shared->runner.data = shared->timer.data = shared->retry.data = shared;
+    shared->handles = 3;
     for (unsigned i = 0; i < TLS_QUEUES; i++)
         list_init(&shared->queues[i]);
     list_init(&shared->unchecked);
@@ -155,9 +202,10 @@ void tls_loop_leave(struct tls_loop *shared)
     CHECK(shared->users > 0);
     if (--shared->users > 0)
         return;
-    CHECK(!has_jobs(shared));
+    CHECK(!has_jobs(shared, false));
     CHECK(list_is_empty(&shared->unchecked));
     shared->runner.loop->data = NULL;
     uv_close((uv_handle_t *)&shared->runner, closed_cb);
     uv_close((uv_handle_t *)&shared->timer, closed_cb);
+    uv_close((uv_handle_t *)&shared->retry, closed_cb);
 }

@@ -8,6 +8,8 @@
  * SHARE   In each turn, jobs run for as long as the loop has spent on other things since the last
  *         ones, within TLS_LOOP_SHARE_MS_MIN and TLS_LOOP_SHARE_MS_MAX. The queues are served in
  *         the order below. Each runs one job even if the share is used up, so none starves.
+ * MEMORY  A handshake takes three times the memory of a session. While too many are in flight, new
+ *         ones stay queued. Devices then leave a few places to the other ports.
  * Owner   The users count it. It occupies the `data` of the event loop, which must start as NULL.
  * Thread  The loop's.
  */
@@ -56,6 +58,12 @@ char *tls_loop_buffer(struct tls_loop *shared);
 void tls_loop_queue(struct tls_loop *shared, enum tls_queue queue, struct tls_job *job);
 /** Put a job that is not queued into TLS_QUEUE_CHECK within TLS_LOOK_MS. */
 void tls_loop_check_later(struct tls_loop *shared, struct tls_job *job);
+
+/** Count a handshake that has begun or ended. These three are for the process, and any thread. */
+void tls_loop_count_handshake(bool has_begun);
+uint32_t tls_loop_handshakes(void);
+/** There is no limit until this is called. */
+void tls_loop_limit_handshakes(uint32_t max);
 
 /** What certificates are checked against. */
 struct tls_trust {

@@ -122,6 +122,8 @@ enum {
     LEVEL_CONVERTED = 13,       /* A block whose values were converted declares no field. */
     LEVEL_CONNECTION_IDS = 13,  /* The library drops its series IDs with their connection. */
     LEVEL_ROUND_TRIPS = 13,     /* DISK frames tell which nodes are well enough to lead. */
+    LEVEL_CONNECTION_MEMORY =
+        13, /* MEMORY frames tell of connections, and the memory that they leave. */
 
     LEVEL = 13, /* The highest level that this program supports. */
 };

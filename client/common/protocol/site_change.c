@@ -110,8 +110,8 @@ static uint32_t shards_on_fullest(uint32_t nodes, uint32_t shards, uint32_t repl
     return (shards * replicas + nodes - 1) / nodes;
 }
 
-bool site_change_adds_no_room(uint32_t nodes, uint32_t shards, uint32_t replicas,
-                              char ret_warning[static SITE_WARNING_MAX])
+bool site_change_adds_no_capacity(uint32_t nodes, uint32_t shards, uint32_t replicas,
+                                  char ret_warning[static SITE_WARNING_MAX])
 {
     uint32_t fullest, next = nodes;
     char growth[64] = "";

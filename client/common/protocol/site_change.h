@@ -77,7 +77,7 @@ MUST_CHECK enum err site_change_get_outcome(const void *bytes, size_t size,
 
 /** A site stores only as much as its fullest node. If that has as many shards with `nodes` data
  * nodes as with one fewer, write a warning and return true. */
-bool site_change_adds_no_room(uint32_t nodes, uint32_t shards, uint32_t replicas,
-                              char ret_warning[static SITE_WARNING_MAX]);
+bool site_change_adds_no_capacity(uint32_t nodes, uint32_t shards, uint32_t replicas,
+                                  char ret_warning[static SITE_WARNING_MAX]);
 
 #endif

@@ -112,7 +112,7 @@ static void decide(struct http_conn *conn)
         move(conn, HTTP_HOLDING);
     } else if (request->inflate_more) {
         move(conn, HTTP_INFLATING);
-        http_server_inflate(conn->server);
+        http_server_inflate(conn);
     } else if (request->complete) {
         move(conn, HTTP_WAITING);
         request->route->end(conn);
@@ -417,6 +417,9 @@ void http_conn_close(struct http_conn *conn)
     reset_request(conn);
     if (conn->seat != NULL)
         conn->server->handlers.leave(conn->seat);
+    list_remove(&conn->pending);
+    if (conn->server->cursor == conn)
+        conn->server->cursor = conn->next;
     *conn->link = conn->next;
     if (conn->next != NULL)
         conn->next->link = conn->link;

@@ -31,6 +31,7 @@
 #include "node/api/http/http_server.h"
 #include "node/api/http/http_status.h"
 #include "node/write/ingest/ingest.h"
+#include "storage/base/list.h"
 #include "storage/base/sm.h"
 #include "storage/text/quoted_text.h"
 
@@ -88,8 +89,7 @@ struct http_route {
 const struct http_route *http_route_find(const struct http_conn *conn);
 /** The route of the request's path, whatever its method is. NULL: there is none. */
 const struct http_route *http_route_of_path(const struct http_conn *conn);
-/** For begin() and end(): the request waits, and the same function is called again when the server
- * is woken. */
+/** For begin() and end(): wait, and call the same function again when the server is woken. */
 void http_route_hold(struct http_conn *conn);
 /** Answer with an error that does not come from a write: {"code", "message", "error"}. */
 void http_route_error(struct http_conn *conn, unsigned status, const char *headers,
@@ -278,6 +278,7 @@ struct http_request {
 struct http_conn {
     struct http_server *server;
     struct http_conn *next, **link; /* In the server's list of connections. */
+    struct list pending;            /* In the server's list of that name. */
     struct conn conn;
     struct sm sm;
     llhttp_t parser;
@@ -313,7 +314,8 @@ struct http_server {
     bool accept_later; /* A connection waits to be accepted, since there was no memory for it. */
     void (*closed)(void *ctx);
     void *closed_ctx;
-    struct http_conn *conns;
+    struct http_conn *conns, *cursor; /* The sweep goes on at the latter; NULL: it has ended. */
+    struct list pending; /* Among them are all connections that are inflating or held. */
     uint32_t conn_count;
     time_t date_s; /* The time that `date` has as text. */
     char date[32];
@@ -327,7 +329,7 @@ struct http_server {
 /** A connection's handle is closed, and its memory is freed. */
 void http_server_forget(struct http_server *server);
 /** A connection has entered the state HTTP_INFLATING. */
-void http_server_inflate(struct http_server *server);
+void http_server_inflate(struct http_conn *conn);
 /** The current date for a header: "Sun, 06 Nov 1994 08:49:37 GMT". */
 const char *http_server_date(struct http_server *server);
 

@@ -19,7 +19,7 @@ void http_report_result(struct http_conn *conn, const struct ingest_result *resu
 void http_report_response(struct http_conn *conn, const struct http_answer *response);
 /** Report an OTLP exporter that no such response covers: it has reached no route, or has left. */
 void http_report_exporter(const struct http_conn *conn, const char *problem);
-/** Report a client that speaks gRPC. It never gets to show credentials. */
+/** Report a client that uses gRPC. It never gets to show credentials. */
 void http_report_grpc(const struct http_conn *conn);
 /** A port that requires TLS has refused these bytes. Report that and return true, if they begin a
  * write. */

@@ -269,9 +269,3 @@ const struct http_route *http_route_find(const struct http_conn *conn)
     return conn->parser.method < 32 && (route->methods >> conn->parser.method & 1) != 0 ? route
                                                                                         : &other;
 }
-
-void http_route_hold(struct http_conn *conn)
-{
-    conn->request.held = true;
-    conn->server->holds = true;
-}

@@ -10,6 +10,8 @@
 
 /* ---- Time ---------------------------------------------------------------------------------- */
 
+enum { SLICE_PAUSE_MS = 10 };
+
 static void sweep_cb(uv_timer_t *timer)
 {
     struct http_server *server = timer->data;
@@ -17,14 +19,20 @@ static void sweep_cb(uv_timer_t *timer)
     struct admission sweep =
         admission_begin(atomic_load(server->options.connections), server->options.connections_max);
 
-    for (struct http_conn *conn = server->conns, *next; conn != NULL; conn = next) {
-        next = conn->next;
+    if (server->cursor == NULL)
+        server->cursor = server->conns;
+    for (uint32_t i = 0; i < ADMISSION_SLICE && server->cursor != NULL; i++) {
+        struct http_conn *conn = server->cursor;
+
+        server->cursor = conn->next;
         if ((http_access_is_stranger(conn) || conn_is_in_handshake(&conn->conn)) &&
             admission_is_late(&sweep, &conn->conn, now_ms - conn->known_ms))
             http_conn_close(conn);
         else
             http_conn_check_time(conn, now_ms);
     }
+    if (server->cursor != NULL)
+        (void)uv_timer_start(timer, sweep_cb, SLICE_PAUSE_MS, uv_timer_get_repeat(timer));
     if (server->accept_later && server->listener.open)
         http_conn_accept(server);
     if (server->conns == NULL && !server->accept_later)
@@ -39,28 +47,49 @@ static uint64_t sweep_period_ms(const struct http_server *server)
     return period_ms < 20 ? 20 : period_ms > 1000 ? 1000 : period_ms;
 }
 
+static void add_pending(struct http_conn *conn)
+{
+    if (!list_is_linked(&conn->pending))
+        list_append(&conn->server->pending, &conn->pending);
+}
+
 static void inflate_cb(uv_idle_t *idle)
 {
     struct http_server *server = idle->data;
     bool more = false, woken = server->woken;
+    struct list due;
 
     server->woken = false;
     server->holds = server->holds && !woken;
-    for (struct http_conn *conn = server->conns, *next; conn != NULL; conn = next) {
-        next = conn->next;
+    list_init(&due);
+    list_splice(&due, &server->pending);
+    while (!list_is_empty(&due)) {
+        struct list *first = list_pop(&due);
+        struct http_conn *conn = CONTAINER_OF(first, struct http_conn, pending);
+
         if (conn->sm.now == HTTP_INFLATING)
             http_conn_inflate(conn);
         else if (woken && conn->request.held)
             http_conn_wake(conn);
         more = more || conn->sm.now == HTTP_INFLATING;
+        if (conn->sm.now == HTTP_INFLATING || (conn->request.held && conn->sm.now != HTTP_CLOSING))
+            add_pending(conn);
     }
     if (!more && !server->woken)
         (void)uv_idle_stop(idle);
 }
 
-void http_server_inflate(struct http_server *server)
+void http_server_inflate(struct http_conn *conn)
 {
-    (void)uv_idle_start(&server->inflater, inflate_cb);
+    add_pending(conn);
+    (void)uv_idle_start(&conn->server->inflater, inflate_cb);
+}
+
+void http_route_hold(struct http_conn *conn)
+{
+    conn->request.held = true;
+    conn->server->holds = true;
+    add_pending(conn);
 }
 
 void http_server_wake(struct http_server *server)
@@ -151,6 +180,7 @@ enum err http_server_new(uv_loop_t *loop, const struct http_options *options,
     server->options = *options;
     server->handlers = *handlers;
     server->loop = loop;
+    list_init(&server->pending);
     /* These fail only when memory or descriptors are short, and they take neither. */
     CHECK(uv_timer_init(loop, &server->sweeper) == 0);
     CHECK(uv_idle_init(loop, &server->inflater) == 0);

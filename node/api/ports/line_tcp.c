@@ -15,6 +15,7 @@
 #include <string.h>
 
 #include "client/common/formats/line_ends.h"
+#include "client/common/net/admission.h"
 #include "client/common/net/conn.h"
 #include "node/api/ports/line_queue.h"
 #include "node/api/ports/ports.h"
@@ -56,9 +57,10 @@ struct line_tcp {
     struct line_queue queue;
     struct listener listener;
     struct line_conn *conns;
-    bool accept_later; /* There was no memory for a connection. */
-    uint64_t end_ms;   /* When draining ends; 0 until it begins. */
-    uint64_t counted;  /* What memory_hold() has counted for this struct. */
+    struct line_conn *cursor; /* Where the next tick goes on; NULL: at the first. */
+    bool accept_later;        /* There was no memory for a connection. */
+    uint64_t end_ms;          /* When draining ends; 0 until it begins. */
+    uint64_t counted;         /* What memory_hold() has counted for this struct. */
     size_t buffer_size;
     uint8_t buffer[]; /* All connections share it, since input is copied at once. */
 };
@@ -212,6 +214,8 @@ static void finish(struct line_conn *conn)
         return;
     drop_rest(conn, "the connection closed in the middle of a line; end every line with a newline");
     allowance_leave(conn->seat);
+    if (conn->tcp->cursor == conn)
+        conn->tcp->cursor = conn->next;
     *conn->link = conn->next;
     if (conn->next != NULL)
         conn->next->link = conn->link;
@@ -366,8 +370,12 @@ static void tick(struct part *part, uint64_t now_ms)
     struct line_tcp *tcp = CONTAINER_OF(part, struct line_tcp, part);
 
     line_queue_tick(&tcp->queue, now_ms);
-    for (struct line_conn *conn = tcp->conns, *next; conn != NULL; conn = next) {
-        next = conn->next;
+    if (tcp->cursor == NULL)
+        tcp->cursor = tcp->conns;
+    for (uint32_t i = 0; i < ADMISSION_SLICE && tcp->cursor != NULL; i++) {
+        struct line_conn *conn = tcp->cursor;
+
+        tcp->cursor = conn->next;
         if (tcp->end_ms == 0 || now_ms < tcp->end_ms) {
             check_rest(conn, now_ms);
             read_on(conn);

@@ -446,23 +446,15 @@ static bool is_late(struct admission *sweep, const struct native_conn *conn, uin
            admission_is_late(sweep, &conn->frames.conn, age_ms);
 }
 
-void native_access_tick(struct native_server *server, uint64_t now_ms)
+void native_access_check(struct native_conn *conn, struct admission *sweep, uint64_t now_ms)
 {
-    bool changed = server->access_changes != server->worker->access_changes;
-    const struct node *node = server->worker->node;
-    struct admission sweep =
-        admission_begin(atomic_load(&node->connections), node_connections_max(node));
-
-    server->access_changes = server->worker->access_changes;
-    for (struct native_conn *conn = server->conns; conn != NULL; conn = conn->next) {
-        if (changed && take_seat(conn) != ERR_OK)
-            frame_conn_close(&conn->frames, err_detail());
-        else if (!is_stranger(conn))
-            conn->since_ms = now_ms;
-        else if (is_late(&sweep, conn, now_ms - conn->since_ms))
-            frame_conn_close(&conn->frames, conn->greeted ? "timed out waiting for authentication"
-                                                          : "timed out waiting for HELLO");
-    }
+    if (conn->server->reseats && take_seat(conn) != ERR_OK)
+        frame_conn_close(&conn->frames, err_detail());
+    else if (!is_stranger(conn))
+        conn->since_ms = now_ms;
+    else if (is_late(sweep, conn, now_ms - conn->since_ms))
+        frame_conn_close(&conn->frames, conn->greeted ? "timed out waiting for authentication"
+                                                      : "timed out waiting for HELLO");
 }
 
 enum err native_access_entry(const struct native_conn *conn, struct entry_header header,

@@ -25,6 +25,7 @@
 #ifndef NODE_API_PORTS_NATIVE_INTERNAL_H
 #define NODE_API_PORTS_NATIVE_INTERNAL_H
 
+#include "client/common/net/admission.h"
 #include "node/api/ports/frame_conn.h"
 #include "node/api/ports/native_fleet.h"
 #include "node/site/authority/authority_directory.h"
@@ -105,15 +106,17 @@ struct native_server {
     struct native_port admin;   /* listen.admin_socket; open in worker 0 alone. */
     struct native_fleet fleet;
     bool closing;
-    struct native_conn *conns; /* The newest first. */
-    struct native_conn *due;   /* Those with answers to send. A turn does not look at the others. */
-    struct native_run *runs;   /* Messages that are not answered. */
-    struct payload *payload;   /* Owned: fits the types of outboxes; NULL until the first. */
-    uint64_t access_changes;   /* The worker's, when the seats were last looked at. */
-    uint64_t walk_ms;          /* When all connections are checked again. */
-    uint64_t nodes_digest;     /* Of the nodes in the site map; 0: not computed. */
-    uint64_t nodes_version;    /* The version of that map. */
-    uint32_t handles;          /* Number of listeners and connections that are not freed yet. */
+    struct native_conn *conns;  /* The newest first. */
+    struct native_conn *cursor; /* Where the walk over them goes on; NULL: it has ended. */
+    struct native_conn *due; /* Those with answers to send. A turn does not look at the others. */
+    struct native_run *runs; /* Messages that are not answered. */
+    struct payload *payload; /* Owned: fits the types of outboxes; NULL until the first. */
+    uint64_t access_changes; /* The worker's, when the seats were last looked at. */
+    bool reseats;            /* The present walk looks at the seats. */
+    uint64_t walk_ms;        /* When all connections are checked again. */
+    uint64_t nodes_digest;   /* Of the nodes in the site map; 0: not computed. */
+    uint64_t nodes_version;  /* The version of that map. */
+    uint32_t handles;        /* Number of listeners and connections that are not freed yet. */
     struct authority_directory directory;
 };
 
@@ -217,8 +220,8 @@ MUST_CHECK enum err native_access_sign_call(const struct native_conn *conn,
                                             const struct buf *payload, struct bytes *out);
 /** Follow access.required and tls.mode, and close the connections that no longer qualify. */
 void native_access_reconfigure(struct native_server *server);
-/** Close the connections of strangers that have had their time. */
-void native_access_tick(struct native_server *server, uint64_t now_ms);
+/** Close the connection if it has lost its seat, or is that of a stranger who has had its time. */
+void native_access_check(struct native_conn *conn, struct admission *sweep, uint64_t now_ms);
 /** Make the producer of an entry the client's own, so that no other can use up its numbers, and
  * add the client's bound tag. `header` is a copy of the entry's. ERR_INVALID, ERR_NO_MEMORY. */
 MUST_CHECK enum err native_access_entry(const struct native_conn *conn, struct entry_header header,

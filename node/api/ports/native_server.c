@@ -149,6 +149,8 @@ static void conn_closed(struct frame_conn *frames, const char *why)
     if (why != NULL)
         log_every(1000, LOG_WARN, "native connection closed: %s", why);
     leave_due(conn);
+    if (conn->server->cursor == conn)
+        conn->server->cursor = conn->next;
     *conn->at = conn->next;
     if (conn->next != NULL)
         conn->next->at = conn->at;
@@ -822,18 +824,27 @@ static void open_admin(struct native_server *server)
 static void walk_conns(struct native_server *server, uint64_t now_ms)
 {
     enum { CONNS_A_MS = 16, WALK_MS_MAX = 1000 };
-    uint32_t count = 0;
+    const struct worker *worker = server->worker;
+    struct admission sweep = admission_begin(atomic_load(&worker->node->connections),
+                                             node_connections_max(worker->node));
 
-    if (now_ms < server->walk_ms && server->access_changes == server->worker->access_changes)
-        return;
-    native_access_tick(server, now_ms);
-    for (struct native_conn *conn = server->conns; conn != NULL; conn = conn->next, count++) {
+    if (server->cursor == NULL) {
+        server->reseats = server->access_changes != worker->access_changes;
+        if (now_ms < server->walk_ms && !server->reseats)
+            return;
+        server->access_changes = worker->access_changes;
+        server->cursor = server->conns;
+        server->walk_ms = now_ms + min_u32(server->handles / CONNS_A_MS, WALK_MS_MAX);
+    }
+    for (uint32_t i = 0; i < ADMISSION_SLICE && server->cursor != NULL; i++) {
+        struct native_conn *conn = server->cursor;
+
+        server->cursor = conn->next;
+        native_access_check(conn, &sweep, now_ms);
         native_topology_push(conn, now_ms);
         native_directory_push(conn);
         frame_conn_tick(&conn->frames, now_ms);
     }
-    count /= CONNS_A_MS;
-    server->walk_ms = now_ms + (count < WALK_MS_MAX ? count : WALK_MS_MAX);
 }
 
 static void tick(struct part *part, uint64_t now_ms)

@@ -7,8 +7,11 @@
 #include "node/api/status/status_internal.h"
 #include "node/cluster/meta/meta.h"
 #include "node/settings/budget.h"
+#include "node/worker/connection_memory.h"
 #include "node/worker/memory.h"
 #include "node/worker/old_ids.h"
+#include "node/worker/report_table.h"
+#include "storage/base/integers.h"
 #include "storage/catalog/catalog.h"
 #include "storage/compaction/manifest.h"
 
@@ -141,6 +144,59 @@ static void add_old_ids(struct node *node, json_t *list)
             retired);
 }
 
+void status_limits_add_node(json_t *list, const struct status_limits_node *used)
+{
+    struct problem problem = {
+        .kind = PROBLEM_LIMIT,
+        .server = (int64_t)used->server,
+        .subject = "connections",
+        .key = "own",
+        .remedy = "raise memory.limit, LimitNOFILE or limits.connections, whichever is "
+                  "the lowest, or spread the devices over more nodes"};
+
+    if ((uint64_t)used->connections * 100 >= (uint64_t)used->devices_max * CAPACITY_PERCENT)
+        (void)problem_add(list, problem,
+                          "%" PRIu32
+                          " connections are open, and devices are refused beyond %" PRIu32,
+                          used->connections, used->devices_max);
+    problem.key = "others";
+    if (used->connections > used->free_elsewhere)
+        (void)problem_add(list, problem,
+                          "if this node failed, the others could take only %" PRIu64
+                          " of its %" PRIu32 " connections",
+                          used->free_elsewhere, used->connections);
+    problem.key = "senders";
+    problem.remedy = "acknowledge this, and watch for silent devices with an alarm";
+    if (used->connections > REPORT_TABLE_SENDERS_MAX)
+        (void)problem_add(
+            list, problem,
+            "the node remembers only its last %d senders, so a device that is refused may be "
+            "listed as unknown, which is only a warning",
+            REPORT_TABLE_SENDERS_MAX);
+}
+
+/* UINT64_MAX: there is no other node, or one has not said. */
+static uint64_t free_elsewhere(const struct members *members)
+{
+    uint64_t sum = 0;
+    bool has_others = false;
+
+    MEMBERS_EACH (slot, id, members) {
+        const struct peer_health *peer = &members->list[slot].health;
+        uint32_t max = atomic_load(&peer->devices_max);
+        struct site_node member;
+
+        if (slot == members->self ||
+            (members_node(members, id, &member) && (member.dead || member.leaving)))
+            continue;
+        if (max == 0)
+            return UINT64_MAX;
+        sum += max - min_u32(max, atomic_load(&peer->connections));
+        has_others = true;
+    }
+    return has_others ? sum : UINT64_MAX;
+}
+
 void status_limits_add(struct node *node, json_t *list)
 {
     if (status_leader(node, META_GROUP) == node->server)
@@ -149,4 +205,9 @@ void status_limits_add(struct node *node, json_t *list)
         if (status_leader(node, group_of_shard(shard)) == node->server)
             add_shard(node, shard, list);
     add_old_ids(node, list);
+    status_limits_add_node(
+        list, &(struct status_limits_node){.server = node->server,
+                                           .connections = atomic_load(&node->connections),
+                                           .devices_max = connection_memory_devices_max(node),
+                                           .free_elsewhere = free_elsewhere(&node->members)});
 }

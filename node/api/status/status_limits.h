@@ -27,11 +27,19 @@ struct status_limits_site {
     uint64_t databases, fields, clients, index;
 };
 
+/** The connections of one node. */
+struct status_limits_node {
+    uint64_t server;
+    uint32_t connections, devices_max;
+    uint64_t free_elsewhere; /* How many more the other nodes admit; UINT64_MAX: not known. */
+};
+
 /** Add a finding for each limit that is near. Any thread. */
 void status_limits_add_shard(json_t *list, const struct status_limits_shard *used);
 void status_limits_add_site(json_t *list, const struct status_limits_site *used);
+void status_limits_add_node(json_t *list, const struct status_limits_node *used);
 
-/** Do that for the groups that this node leads, so that the site has each finding once. */
+/** Do that for this node and the groups that it leads, so that the site has each finding once. */
 void status_limits_add(struct node *node, json_t *list);
 
 #endif

@@ -2,12 +2,15 @@
 
 #include <stdlib.h>
 
+#include "client/common/net/admission.h"
 #include "client/common/protocol/fetch.h"
 #include "client/common/protocol/level.h"
 #include "node/cluster/health/disk_watch.h"
+#include "node/worker/connection_memory.h"
 #include "node/worker/memory.h"
+#include "storage/base/integers.h"
 
-enum { REPORT_MS = 500 };
+enum { REPORT_MS = 500, CROWD_STEPS = 64 };
 
 void peer_reports_broadcast(struct worker *worker, uint16_t type, uint64_t request,
                             struct buf *payload)
@@ -35,6 +38,11 @@ void peer_reports_link_up(struct worker *worker, uint64_t peer)
     bytes_put_u64(&bytes, memory_limit());
     if (level >= LEVEL_PEER_WORKERS)
         bytes_put_u32(&bytes, worker->node->worker_count);
+    if (level >= LEVEL_CONNECTION_MEMORY) {
+        bytes_put_u64(&bytes, memory_available());
+        bytes_put_u32(&bytes, atomic_load(&worker->node->connections));
+        bytes_put_u32(&bytes, connection_memory_devices_max(worker->node));
+    }
     payload = buf_from(&bytes);
     if (payload != NULL) /* If the link fails, it comes up again. */
         (void)(links_frame(worker->links, peer, FRAME_MEMORY, 0, payload, true) == ERR_OK);
@@ -47,19 +55,40 @@ void peer_reports_link_up(struct worker *worker, uint64_t peer)
 static void publish_memory_limit(struct worker *worker, void *arg)
 {
     const struct members *members = &worker->node->members;
-    uint64_t lowest = UINT64_MAX;
+    uint64_t lowest = UINT64_MAX, least_available = UINT64_MAX;
 
     (void)arg;
     MEMBERS_EACH (slot, id, members) {
         uint64_t limit = atomic_load(&members->list[slot].health.memory_limit);
+        uint64_t available = atomic_load(&members->list[slot].health.memory_available);
         struct site_node member;
 
         if (members_node(members, id, &member) && (member.arbiter || member.dead))
             continue;
         if (limit != 0 && limit < lowest)
             lowest = limit;
+        if (available != 0 && available < least_available)
+            least_available = available;
     }
     memory_set_peer_limit(lowest);
+    memory_set_peer_available(least_available);
+}
+
+static void follow_connections(struct worker *worker)
+{
+    struct node *node = worker->node;
+    uint64_t weight = admission_weight(atomic_load(&node->connections));
+    uint64_t change =
+        max_u64(weight, node->reported_weight) - min_u64(weight, node->reported_weight);
+
+    connection_memory_follow(node);
+    if (change <= node_connections_max(node) / CROWD_STEPS)
+        return;
+    node->reported_weight = weight;
+    MEMBERS_EACH (slot, peer, &node->members)
+        if (slot != node->members.self &&
+            links_level(worker->links, peer) >= LEVEL_CONNECTION_MEMORY)
+            peer_reports_link_up(worker, peer);
 }
 
 /* A replica counts on both nodes while it moves. */
@@ -96,14 +125,23 @@ void peer_reports_receive_memory(struct worker *worker, uint64_t from,
     struct reader reader = reader_on(payload->bytes, payload->size);
     uint64_t limit = reader_u64(&reader);
     uint32_t workers = reader_left(&reader) > 0 ? reader_u32(&reader) : 0;
+    bool has_crowd = reader_left(&reader) > 0;
+    uint64_t available = has_crowd ? reader_u64(&reader) : 0;
+    uint32_t connections = has_crowd ? reader_u32(&reader) : 0;
+    uint32_t devices_max = has_crowd ? reader_u32(&reader) : 0;
     int slot = members_slot(&node->members, from);
+    struct peer_health *health;
 
     (void)header;
     if (!reader_done(&reader) || slot < 0)
         return;
+    health = &node->members.list[slot].health;
     if (limit >= BUDGET_LIMIT_MIN)
-        atomic_store(&node->members.list[slot].health.memory_limit, limit);
-    atomic_store(&node->members.list[slot].health.workers, workers);
+        atomic_store(&health->memory_limit, limit);
+    atomic_store(&health->memory_available, available >= BUDGET_LIMIT_MIN ? available : 0);
+    atomic_store(&health->workers, workers);
+    atomic_store(&health->connections, connections);
+    atomic_store(&health->devices_max, devices_max);
     worker_call(worker, &node->workers[0], publish_memory_limit, NULL);
 }
 
@@ -155,6 +193,7 @@ void peer_reports_tick(struct worker *worker, uint64_t now_ms, bool at_once)
     if (worker->number != 0)
         return;
     follow_map(worker);
+    follow_connections(worker);
     MEMBERS_EACH (slot, peer, members)
         if (slot != members->self)
             atomic_store(&members->list[slot].health.level, links_level(worker->links, peer));

@@ -2,8 +2,8 @@
  * peer_reports.h - keeps the members' health records (node/cluster/membership/peer_health.h) up to
  * date.
  *
- *    FRAME_MEMORY    memory.limit and the number of workers. Both change only with a restart, so
- *                    they are sent whenever a link comes up.
+ *    FRAME_MEMORY    memory.limit, the workers, the connections and the memory that they leave. It
+ *                    is sent whenever a link comes up, or the connections have changed notably.
  *    FRAME_DAMAGED   the replicas that have corrupt files, need a seal, or decline to lead. It is
  *                    sent twice a second while there are any, and once more afterward.
  *
@@ -21,8 +21,9 @@
 void peer_reports_broadcast(struct worker *worker, uint16_t type, uint64_t request,
                             struct buf *payload);
 
-/** Every 100 ms: record the peers' feature levels, adapt the memory budgets to a new map, and
- * report on this node's replicas if that is due, or `at_once`. Only worker 0 does anything. */
+/** Every 100 ms: record the peers' feature levels, adapt the memory budgets to the connections and
+ * to a new map, and report on this node's replicas if that is due, or `at_once`. Only worker 0 does
+ * anything. */
 void peer_reports_tick(struct worker *worker, uint64_t now_ms, bool at_once);
 void peer_reports_link_up(struct worker *worker, uint64_t peer);
 

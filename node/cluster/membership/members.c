@@ -85,7 +85,10 @@ static void clear_health(struct peer_health *health)
     atomic_store(&health->level, 0);
     atomic_store(&health->rating, 0);
     atomic_store(&health->memory_limit, 0);
+    atomic_store(&health->memory_available, 0);
     atomic_store(&health->workers, 0);
+    atomic_store(&health->connections, 0);
+    atomic_store(&health->devices_max, 0);
     atomic_store(&health->reported_ms, 0);
     atomic_store(&health->probed_ms, 0);
     atomic_store(&health->address, 0);

@@ -54,9 +54,9 @@ struct peer_health {
 
     /* ---- Written by the worker that receives FRAME_MEMORY ---- */
 
-    /* Both outlast a disconnection, since the peer has to catch up later. 0: not reported. */
-    _Atomic uint64_t memory_limit;
-    _Atomic uint32_t workers;
+    /* They outlast a disconnection, since the peer has to catch up later. 0: not reported. */
+    _Atomic uint64_t memory_limit, memory_available;
+    _Atomic uint32_t workers, connections, devices_max;
 
     /* ---- Written by the worker that receives FRAME_DAMAGED; if own, by the group's worker ---- */
 

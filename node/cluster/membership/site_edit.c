@@ -499,8 +499,8 @@ enum err site_edit_apply(struct site_map *map, const struct planner_facts *facts
         return err;
     (void)snprintf(ret_outcome->warning, sizeof ret_outcome->warning, "%s", warning_for(&after));
     if (ret_outcome->warning[0] == '\0' && data_nodes(&after) > data_nodes(map))
-        (void)site_change_adds_no_room(data_nodes(&after), after.group_count - FIRST_SHARD,
-                                       after.settings.replicas, ret_outcome->warning);
+        (void)site_change_adds_no_capacity(data_nodes(&after), after.group_count - FIRST_SHARD,
+                                           after.settings.replicas, ret_outcome->warning);
     *map = after;
     return ERR_OK;
 }

@@ -341,7 +341,8 @@ static bool end_if_done(struct query_run *run)
 
 static uint64_t aggregate_max(const struct node *node)
 {
-    return budget_part(memory_limit(), BUDGET_AGGREGATES, 1, node->options.limits.query_bytes / 2);
+    return budget_part(memory_available(), BUDGET_AGGREGATES, 1,
+                       node->options.limits.query_bytes / 2);
 }
 
 /* A query that has memory never waits for more, so no two wait for each other. */

@@ -75,8 +75,7 @@ static void set_series_limits(const struct shard *shard)
 
 enum err shard_memory_admit(struct shard *shard, uint32_t size)
 {
-    uint64_t limit = memory_site_limit();
-    uint64_t share = share_of(shard, limit) / 8 * (size > MEMORY_SMALL ? 7 : 8);
+    uint64_t share = share_of(shard, memory_site_available()) / 8 * (size > MEMORY_SMALL ? 7 : 8);
     struct group_state state;
 
     set_series_limits(shard);
@@ -89,19 +88,19 @@ enum err shard_memory_admit(struct shard *shard, uint32_t size)
 bool shard_memory_wants_seal(const struct shard *shard)
 {
     struct store_memory held = store_memory(shard->store);
-    uint64_t share = share_of(shard, memory_site_limit());
+    uint64_t share = share_of(shard, memory_site_available());
 
     return !held.frozen && held.bytes >= share / (memory_is_short() ? SHORT_PARTS : SEAL_PARTS);
 }
 
 bool shard_memory_is_over(const struct shard *shard)
 {
-    return store_memory(shard->store).bytes > share_of(shard, memory_limit()) / 4 * 5;
+    return store_memory(shard->store).bytes > share_of(shard, memory_available()) / 4 * 5;
 }
 
 void shard_memory_trim_history(const struct shard *shard, uint64_t now_ms)
 {
-    uint64_t share = share_of(shard, memory_limit()) / SEAL_PARTS,
+    uint64_t share = share_of(shard, memory_available()) / SEAL_PARTS,
              most = shard_head_bytes_max(shard);
 
     store_history_trim(shard->store, now_ms, memory_is_short() ? 0 : share < most ? share : most);
@@ -119,7 +118,7 @@ void shard_memory_trim_orders(struct shard *shard)
 
 uint64_t shard_memory_spare(const struct shard *shard)
 {
-    uint64_t share = share_of(shard, memory_limit()), most = shard_head_bytes_max(shard);
+    uint64_t share = share_of(shard, memory_available()), most = shard_head_bytes_max(shard);
     uint64_t used = store_memory(shard->store).bytes;
 
     share = share < most ? share : most;
@@ -132,7 +131,7 @@ static const struct shard *_Atomic turn; /* The shard that has the turn; NULL: n
 
 static bool needs_turn(const struct shard *shard)
 {
-    return store_memory(shard->store).series_bytes > share_of(shard, memory_limit());
+    return store_memory(shard->store).series_bytes > share_of(shard, memory_available());
 }
 
 bool shard_memory_take_turn(const struct shard *shard)

@@ -37,12 +37,12 @@ struct scan_limits shard_delete_limits(struct shard *shard)
 {
     struct node *node = shard->worker->node;
 
-    return (struct scan_limits){
-        .memory_bytes =
-            budget_part(memory_limit(), BUDGET_POOL, 2 * node->options.pool_threads, SCAN_MEMORY),
-        .deadline_ns = clk_now_ns() + (uint64_t)SCAN_S * NS_PER_S,
-        .cancel = &shard->cancel,
-        .stop = &node->closing};
+    return (struct scan_limits){.memory_bytes =
+                                    budget_part(memory_available(), BUDGET_POOL,
+                                                2 * node->options.pool_threads, SCAN_MEMORY),
+                                .deadline_ns = clk_now_ns() + (uint64_t)SCAN_S * NS_PER_S,
+                                .cancel = &shard->cancel,
+                                .stop = &node->closing};
 }
 
 /* ---- Snapshots ----------------------------------------------------------------------------- */

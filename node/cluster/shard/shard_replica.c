@@ -40,8 +40,8 @@ struct store_options shard_store_options(struct shard *shard, char *dir, size_t 
         .seal_bytes = node->options.storage.seal_bytes,
         .saves_flash = node->options.log.writes_per_day > 0,
         .producers_max = node->options.storage.producers_max,
-        .seal_memory =
-            (size_t)budget_part(memory_limit(), BUDGET_POOL, node->options.pool_threads, SIZE_MAX),
+        .seal_memory = (size_t)budget_part(memory_available(), BUDGET_POOL,
+                                           node->options.pool_threads, SIZE_MAX),
         .compact_memory = (size_t)node->options.storage.compact_memory,
         .last_bytes = node->options.storage.last_bytes / node->shards,
         .cancel = &shard->cancel,

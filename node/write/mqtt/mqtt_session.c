@@ -2,6 +2,7 @@
 
 #include <stdlib.h>
 
+#include "client/common/net/admission.h"
 #include "client/common/payload/payload_cache.h"
 #include "node/worker/memory.h"
 #include "node/write/mqtt/mqtt_refusal.h"
@@ -33,7 +34,8 @@ struct mqtt_sessions {
     struct part part;
     struct mqtt_inbox_context context;
     struct mqtt_tally tally;
-    struct mqtt_session *first; /* The newest. */
+    struct mqtt_session *first;  /* The newest. */
+    struct mqtt_session *cursor; /* Where the walk goes on; NULL: it has ended. */
     struct mqtt_session *due;
     uint64_t decode_counted; /* What context.payload holds of the budget for ingest. */
     struct timer_wheel ticks;
@@ -175,6 +177,8 @@ static void closed(struct conn *conn)
 
     leave_due(session);
     list_remove(&session->timer.link);
+    if (session->all->cursor == session)
+        session->all->cursor = session->next;
     *session->link = session->next;
     if (session->next != NULL)
         session->next->link = session->link;
@@ -747,15 +751,21 @@ enum err mqtt_session_open_all(struct worker *worker)
     return ERR_OK;
 }
 
-void mqtt_session_each(struct worker *worker, const struct mqtt_session_events *events,
+bool mqtt_session_walk(struct worker *worker, const struct mqtt_session_events *events, bool begins,
                        void (*each)(struct mqtt_session *session))
 {
     struct mqtt_sessions *all = all_of(part_find(&worker->parts, &ops));
 
-    for (struct mqtt_session *session = all->first; session != NULL; session = session->next) {
+    if (begins)
+        all->cursor = all->first;
+    for (uint32_t i = 0; i < ADMISSION_SLICE && all->cursor != NULL; i++) {
+        struct mqtt_session *session = all->cursor;
+
+        all->cursor = session->next;
         if (session->events == events && is_open(session))
             each(session);
     }
+    return all->cursor != NULL;
 }
 
 void mqtt_session_init(struct mqtt_session *session, struct worker *worker,

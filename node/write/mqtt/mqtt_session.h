@@ -98,8 +98,10 @@ struct mqtt_session {
  * the owners of sessions. Sessions end when the worker drains, and are aborted when it closes; it
  * waits for their `closed`. ERR_NO_MEMORY. */
 MUST_CHECK enum err mqtt_session_open_all(struct worker *worker);
-/** Visit the open sessions with these events. `each` may end or abort its session. */
-void mqtt_session_each(struct worker *worker, const struct mqtt_session_events *events,
+/** Visit the open sessions with these events, a slice in each call, and return whether more remain.
+ * `each` may end or abort its session. A worker has one walk at a time, which omits the sessions
+ * that are newer than it. */
+bool mqtt_session_walk(struct worker *worker, const struct mqtt_session_events *events, bool begins,
                        void (*each)(struct mqtt_session *session));
 
 /** Set up a session and its `conn`. From now on it must be ended or aborted. `events` is static. */

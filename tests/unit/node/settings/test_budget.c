@@ -1,4 +1,5 @@
 #include <criterion/criterion.h>
+#include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -69,13 +70,31 @@ Test(budget, what_is_set_aside_for_connections_is_taken_from_the_others)
     options.memory.connections = 260 * MIB;
     options.limits.connections = 100000;
     budget_apply(&options);
-    cr_assert_eq(options.limits.connections, again.limits.connections + 260 * 128);
+    cr_assert_gt(options.limits.connections, 260 * 128);
     cr_assert_geq(3 * options.limits.connections, 100000);
     cr_assert_eq(options.storage.head_bytes_max, again.storage.head_bytes_max);
     cr_assert_eq(options.limits.inflight_bytes, again.limits.inflight_bytes);
     options.memory.connections = 1024 * MIB;
     budget_apply(&options);
     cr_assert_eq(budget_divided(&options), BUDGET_LIMIT_MIN);
+}
+
+Test(budget, connections_take_up_to_half_and_the_other_budgets_shrink)
+{
+    for (uint64_t mib = 48; mib <= 1536; mib += 8) {
+        uint64_t most, each;
+
+        parse((unsigned)mib, 4, "");
+        each = budget_connection_bytes(&options);
+        most = budget_connections_max(&options) / each;
+        cr_assert_leq(most * each, mib * MIB / 2);
+        cr_assert(mib < 128 || most == mib * MIB / 2 / each, "%" PRIu64 " MiB", mib);
+        cr_assert_eq(budget_available(&options, 100), mib * MIB);
+        cr_assert_eq(budget_available(&options, UINT32_MAX), BUDGET_LIMIT_MIN);
+        for (uint64_t open = 0; open <= most; open += most / 8)
+            cr_assert_leq(budget_available(&options, open) + open * each,
+                          mib * MIB + budget_bytes(mib * MIB, BUDGET_CONNECTIONS));
+    }
 }
 
 Test(budget, mqtt_packets_grow_with_memory)

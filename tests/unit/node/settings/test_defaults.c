@@ -73,7 +73,7 @@ Test(defaults, many_cores_do_not_outgrow_little_memory)
     cr_assert_eq(options.pool_threads, 1);
     cr_assert_eq(options.limits.queries, 4);
     cr_assert_eq(options.limits.inflight_bytes, budget_bytes(256 * MIB, BUDGET_INFLIGHT));
-    cr_assert_lt(options.limits.connections, 1200);
+    cr_assert_leq(options.limits.connections, 128 * MIB / budget_connection_bytes(&options));
 }
 
 Test(defaults, connections_fit_the_open_files_of_any_site)
@@ -81,7 +81,7 @@ Test(defaults, connections_fit_the_open_files_of_any_site)
     parse(1536, 2, 4, "", &options);
     cr_assert_eq(defaults_connections(&options, 1024), 1024);
     cr_assert_gt(defaults_connections(&options, 20000), 15000);
-    cr_assert_eq(defaults_connections(&options, UINT64_MAX), 1000000);
+    cr_assert_eq(defaults_connections(&options, UINT64_MAX), OPTIONS_CONNECTIONS_MAX);
     for (uint32_t nodes = 1; nodes <= OPTIONS_NODES_MAX; nodes++)
         cr_assert_leq(defaults_connections(&options, 2048),
                       open_files_divide(&options, nodes, 2048).connections);

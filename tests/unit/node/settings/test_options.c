@@ -158,7 +158,7 @@ static const struct {
     {"limits:\n  connections: 1k\n",
      "node.yaml:9: limits.connections: \"1k\" is not a whole number"},
     {"limits:\n  connections: 0\n",
-     "node.yaml:9: limits.connections: 0 is out of range (1 to 1000000)"},
+     "node.yaml:9: limits.connections: 0 is out of range (1 to 4000000)"},
     {"listen:\n  http_port: 70000\n",
      "node.yaml:9: listen.http_port: 70000 is out of range (1 to 65535)"},
     {"listen:\n  http_port: http\n", "node.yaml:9: listen.http_port: \"http\" is not a port"},

@@ -9,6 +9,7 @@
 #include <sys/socket.h>
 
 #include "client/common/net/conn.h"
+#include "client/common/net/tls_loop.h"
 #include "storage/base/bytes.h"
 #include "storage/base/metric.h"
 #include "tests/support/certs.h"
@@ -283,21 +284,34 @@ static void deliver_hello(void)
 Test(conn_tls, the_handshake_of_a_node_does_not_wait)
 {
     deliver_hello();
-    cr_assert_eq(conn_handshakes(), 2);
+    cr_assert_eq(tls_loop_handshakes(), 2);
 }
 
 Test(conn_tls, the_handshake_of_a_client_waits_for_its_turn)
 {
     side = TLS_FROM_WEB;
     deliver_hello();
-    cr_assert_eq(conn_handshakes(), 1);
+    cr_assert_eq(tls_loop_handshakes(), 1);
     for (uint64_t since_ms = uv_now(&loop); uv_now(&loop) == since_ms;)
         uv_update_time(&loop);
     cr_assert_gt(conn_delay_ms(&server.conn), 0);
     while (conn_identity(&server.conn) == NULL)
         (void)uv_run(&loop, UV_RUN_NOWAIT);
     cr_assert_gt(conn_delay_ms(&server.conn), 0);
-    cr_assert_eq(conn_handshakes(), 0);
+    cr_assert_eq(tls_loop_handshakes(), 0);
+}
+
+Test(conn_tls, the_handshake_of_a_device_waits_while_too_many_are_in_flight)
+{
+    side = TLS_FROM_WEB;
+    tls_loop_limit_handshakes(1); /* That of this test's client. */
+    deliver_hello();
+    for (int turn = 0; turn < 3; turn++)
+        (void)uv_run(&loop, UV_RUN_NOWAIT);
+    cr_assert_eq(tls_loop_handshakes(), 1);
+    tls_loop_limit_handshakes(2);
+    while (conn_identity(&server.conn) == NULL)
+        (void)uv_run(&loop, UV_RUN_ONCE);
 }
 
 Test(conn_tls, a_client_that_has_left_gets_no_handshake)

@@ -58,16 +58,16 @@ Test(site_change, an_outcome_counts_more_moves_than_it_lists)
     bytes_fini(&bytes);
 }
 
-Test(site_change, only_a_node_that_relieves_the_fullest_adds_room)
+Test(site_change, only_a_node_that_relieves_the_fullest_adds_capacity)
 {
     char warning[SITE_WARNING_MAX];
 
     for (uint32_t nodes = 1; nodes <= SITE_NODES_MAX; nodes++) {
-        cr_assert_eq(site_change_adds_no_room(nodes, 4, 3, warning),
+        cr_assert_eq(site_change_adds_no_capacity(nodes, 4, 3, warning),
                      nodes > 4 && nodes != 6 && nodes != 12, "%u nodes", nodes);
-        cr_assert_not(site_change_adds_no_room(nodes, nodes, 3, warning), "%u nodes", nodes);
+        cr_assert_not(site_change_adds_no_capacity(nodes, nodes, 3, warning), "%u nodes", nodes);
     }
-    cr_assert(site_change_adds_no_room(9, 4, 3, warning));
+    cr_assert(site_change_adds_no_capacity(9, 4, 3, warning));
     cr_assert_str_eq(warning, "9 nodes store no more than 8, because the fullest keeps 2 of the 4 "
                               "shards; for more space, grow to 12 nodes, use larger disks, or get "
                               "more shards with millrace restore --split");

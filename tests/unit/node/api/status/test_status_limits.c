@@ -74,3 +74,19 @@ Test(status_limits, warns_of_the_meta_group_likewise)
     expect_site((struct status_limits_site){.clients = 943719}, "of 1048576 clients");
     expect_site((struct status_limits_site){.index = 2147483648}, "of 4294967295 log indexes");
 }
+
+static void expect_node(struct status_limits_node used, const char *cause)
+{
+    json_t *list = json_array();
+
+    status_limits_add_node(list, &used);
+    expect(list, cause);
+}
+
+Test(status_limits, connections_are_reported_before_devices_are_refused)
+{
+    expect_node((struct status_limits_node){1, 899, 1000, 899}, NULL);
+    expect_node((struct status_limits_node){1, 900, 1000, UINT64_MAX}, "refused beyond 1000");
+    expect_node((struct status_limits_node){1, 700, 1000, 600}, "could take only 600 of its 700");
+    expect_node((struct status_limits_node){1, 40000, 100000, UINT64_MAX}, "last 32768 senders");
+}

@@ -5,6 +5,7 @@
 #include <criterion/criterion.h>
 #include <stdlib.h>
 
+#include "client/common/protocol/level.h"
 #include "node/cluster/health/peer_reports.h"
 #include "node/worker/memory.h"
 #include "node/worker/names_budget.h"
@@ -61,6 +62,8 @@ enum err links_frame(struct links *links, uint64_t to, uint16_t type, uint64_t r
 static void set_up(void)
 {
     worker.node = &node;
+    node.options.memory.limit = LIMIT;
+    node.options.limits.connections = 10000;
     memory_open(LIMIT);
 }
 
@@ -117,6 +120,30 @@ Test(peer_reports, the_lowest_valid_memory_limit_counts)
     cr_assert_eq(receive_limit(THERE, LIMIT / 2, 8), LIMIT / 2);
     cr_assert_eq(receive_limit(OLD, LIMIT, 8), LIMIT / 2);
     cr_assert_eq(receive_limit(THERE, UINT64_MAX, 8), LIMIT);
+}
+
+Test(peer_reports, connections_lower_the_budgets_of_the_site_but_not_its_limit)
+{
+    uint64_t available = budget_available(&node.options, 9000);
+
+    cr_assert_lt(available, LIMIT);
+    peer_level = LEVEL_CONNECTION_MEMORY;
+    node.connections = 9000;
+    peer_reports_tick(&worker, now_ms, false);
+    cr_assert_eq(memory_available(), available);
+    expect_sent(GOLDEN_DIR "/memory_v3.bin");
+    peer_reports_receive_memory(&worker, THERE, NULL, sent);
+    peer_reports_tick(&worker, now_ms, false);
+    cr_assert_eq(frames, 1, "nothing has changed, and the old node gets none");
+
+    node.connections = 0;
+    peer_reports_tick(&worker, now_ms, false);
+    cr_assert_eq(memory_available(), LIMIT);
+    cr_assert_eq(memory_site_available(), available);
+    cr_assert_eq(memory_site_limit(), LIMIT);
+    cr_assert_eq(there->connections, 9000);
+    peer_reports_receive_memory(&worker, THERE, NULL, sent);
+    cr_assert_eq(memory_site_available(), LIMIT);
 }
 
 Test(peer_reports, an_arbiter_or_a_dead_node_does_not_lower_the_memory_limit)
