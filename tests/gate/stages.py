@@ -50,7 +50,7 @@ def clusters(name: str, preset: str, selection: str = "tests/integration", marks
 
 def every_feature(preset: str, selection: str = "", **options: Any) -> Step:
     return clusters(f"{preset}-clusters", preset, f"tests/clients tests/integration tests/gate {selection}", IN_GATE,
-                    jobs=3 * CORES + 2, purposes="test agents browser arrow lint", **options)
+                    jobs=3 * CORES + 2, purposes="test agents guest browser arrow lint", **options)
 
 
 def quick(preset: str, unit_preset: str) -> list[Step]:
@@ -151,13 +151,15 @@ FLEET = [fleet(f"fleet-{name}", f"-k '{files}'", PACKAGES, wants=FLEET_RELEASES)
     ("years", "TestFleet"), ("ways-back", "test_ways_back.py"),
     ("others", "not (test_playbooks.py or test_growth.py or uplinks.py or test_years.py or test_ways_back.py)"))]
 FLEET.append(fleet("fleet-older-sites", "-k TestOlderSites", PACKAGES, wants=(release("0.8.1"),)))
-FOR_CLIENTS = "test agents arrow browser clients devices prometheus python spark targets webhooks"
+FOR_CLIENTS = "test agents arrow browser clients devices guest prometheus python spark targets webhooks"
 BROWSER_FILES = [f"tests/clients/test_{name}.py" for name in (
     "wall_display", "dashboards", "web_ui", "web_alarms", "web_alarm_cases", "web_charts", "web_webhooks")]
 CLIENTS = clusters("clients", "checked", "tests/clients", "not older_release", purposes=FOR_CLIENTS)
 BROWSER = clusters("browser", "checked", " ".join(BROWSER_FILES), "sweep", purposes="test browser", wants=())
 OTHER_CLIENTS = clusters("other-clients", "checked", " --ignore ".join(["tests/clients", *BROWSER_FILES]),
                          "sweep and not older_release", purposes=FOR_CLIENTS)
+CROWD = pytest("crowd", "checked", "tests/clients/test_crowd.py -rP", purposes="test guest", timeout=3 * 3600,
+               environment='CROWD_DEVICES="${CROWD_DEVICES:-1000000}"')
 OPCUA = pytest("opcua", "checked", "tests/opcua -rP", purposes="test node-opcua asyncua")
 EMBEDDED = pytest("embedded", "checked", "tests/embedded -rP", purposes="test embedded")
 SQL = pytest("sql", "checked", "tests/sql")
@@ -215,6 +217,7 @@ SWEEPS: dict[str, list[Stage]] = {
         ("the stage sql", [SQL, SQL_VERSIONS, BI]),
         ("the stages opcua and embedded", [OPCUA, EMBEDDED]),
         ("the web UI in Chromium", [BROWSER]),
+        ("the stage crowd", [CROWD]),
         ("the stage soak", [SOAK])],
 }
 
@@ -248,6 +251,7 @@ STAGES: dict[str, Stage] = {
     "embedded": ("the library for microcontrollers: its size, power cuts and QEMU", [EMBEDDED]),
     "sql": ("the PostgreSQL extension under faults, and the drivers of BI tools", [SQL, SQL_VERSIONS, BI]),
     "faults": ("sites in network namespaces, each with one sick host or link", list(FAULTS.values())),
+    "crowd": ("a million MQTT connections to one node, in an emulated machine with 17 GiB", [CROWD]),
     "soak": ("a site on real hosts for 75 minutes: everything at once, with an upgrade and faults", [SOAK]),
 }
 for sweep, stages in SWEEPS.items():

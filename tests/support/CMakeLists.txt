@@ -10,6 +10,10 @@ add_executable(message_writer message_writer.c)
 target_link_libraries(message_writer PRIVATE millrace_shared sanitizers warnings Threads::Threads)
 add_dependencies(programs message_writer)
 
+add_executable(crowd_driver crowd_driver.c)
+target_link_libraries(crowd_driver PRIVATE warnings)
+add_dependencies(programs crowd_driver)
+
 add_executable(found_driver found_driver.c)
 target_link_libraries(found_driver PRIVATE wire warnings)
 add_dependencies(programs found_driver)

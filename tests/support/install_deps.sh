@@ -156,6 +156,7 @@ for purpose in "$@"; do
     webhooks) more="prometheus-alertmanager"
         install_ntfy ;;
     agents) more="haproxy prometheus" ;;
+    guest) more="busybox qemu-system-x86" ;;
     prometheus) more="prometheus prometheus-alertmanager prometheus-node-exporter python3-numpy" ;;
     python) more="git make libpython3-dev python3-influxdb python3-pandas python3-pip python3-pytest
         python3-setuptools python3-venv python3-wheel" ;;
@@ -178,7 +179,7 @@ for purpose in "$@"; do
         install_asyncua ;;
     kubernetes) more="iproute2 libcoap3-bin openssl python3-pytest python3-yaml"
         install_kubernetes ;;
-    *) echo "$purpose: unknown; known are build, quickstart, style, quick, package, wheel, extension, arm64, armhf, test, lint, inspect, trees, debian, clients, drivers, devices, python, agents, prometheus, webhooks, targets, browser, embedded, fleet, new-ansible, soak, arrow, spark, superset, node-opcua, asyncua, kubernetes" >&2
+    *) echo "$purpose: unknown; known are build, quickstart, style, quick, package, wheel, extension, arm64, armhf, test, lint, inspect, trees, debian, clients, drivers, devices, python, agents, guest, prometheus, webhooks, targets, browser, embedded, fleet, new-ansible, soak, arrow, spark, superset, node-opcua, asyncua, kubernetes" >&2
         exit 2 ;;
     esac
     packages="$packages $more"
