@@ -12,8 +12,8 @@ enum {
     KERNEL_PARTS = 16, /* A control group counts sockets, page tables and unwritten pages too. */
     CONNECTION_BYTES = 8 * 1024,
     TLS_CONNECTION_BYTES = ADMISSION_TLS_BYTES,
-    /* A fifth of the budgets is fixed when a node starts, so the others have to shrink by more. */
-    SHRINK_PERCENT = 125,
+    /* Budgets with 28% of the limit keep their sizes, so the others have to shrink by more. */
+    SHRINK_PERCENT = 140,
     SERIES_BYTES = 8,    /* The memory that a catalog merge needs for each series. */
     SEAL_SMALL_MIB = 16, /* A smaller seal costs noticeably more for each row. */
 };

@@ -50,9 +50,10 @@ uint64_t memory_available(void)
     return atomic_load_explicit(&memory.available, memory_order_relaxed);
 }
 
+/* The largest request must always fit into the budget for ingest, or its sender would lose it. */
 uint64_t memory_budget(enum budget budget)
 {
-    return budget_bytes(memory_available(), budget);
+    return budget_bytes(budget == BUDGET_INGEST ? memory.limit : memory_available(), budget);
 }
 
 /* ---- Counting ------------------------------------------------------------------------------ */

@@ -8,8 +8,9 @@
  * SHORT    The budgets do not cover every allocation, so memory_watch.h measures the process. While
  *          it is near its limit, memory is *short* and nothing fits, until seals and clients have
  *          freed some.
- * SHRINK   Many connections lower what is *available* of the limit, and so all budgets. Limits on
- *          what is stored, such as series and names, follow only the limit itself.
+ * SHRINK   Many connections lower what is *available* of the limit, and so the budgets. Limits on
+ *          what is stored, such as series, names and the size of a write, follow only the limit
+ *          itself.
  * SITE     Every replica holds what a leader admits until that leader proposes a seal. Nodes
  *          therefore report their limits to each other, and leaders use the lowest limit of any
  *          data node that is not dead.

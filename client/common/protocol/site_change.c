@@ -127,7 +127,7 @@ bool site_change_adds_no_capacity(uint32_t nodes, uint32_t shards, uint32_t repl
     if (next <= SITE_NODES_MAX)
         (void)snprintf(growth, sizeof growth, "grow to %" PRIu32 " nodes, ", next);
     (void)snprintf(ret_warning, SITE_WARNING_MAX,
-                   "%" PRIu32 " nodes store no more than %" PRIu32
+                   "%" PRIu32 " nodes would store no more than %" PRIu32
                    ", because the fullest keeps %" PRIu32 " of the %" PRIu32
                    " shards; for more space, %suse larger disks, or get more shards "
                    "with millrace restore --split",

@@ -151,8 +151,8 @@ void status_limits_add_node(json_t *list, const struct status_limits_node *used)
         .server = (int64_t)used->server,
         .subject = "connections",
         .key = "own",
-        .remedy = "raise memory.limit, LimitNOFILE or limits.connections, whichever is "
-                  "the lowest, or spread the devices over more nodes"};
+        .remedy = "spread the devices over more nodes, or raise memory.limit; also raise "
+                  "limits.connections if you have set it, and LimitNOFILE if it is low"};
 
     if ((uint64_t)used->connections * 100 >= (uint64_t)used->devices_max * CAPACITY_PERCENT)
         (void)problem_add(list, problem,
@@ -160,6 +160,8 @@ void status_limits_add_node(json_t *list, const struct status_limits_node *used)
                           " connections are open, and devices are refused beyond %" PRIu32,
                           used->connections, used->devices_max);
     problem.key = "others";
+    problem.remedy =
+        "add a node, or let the other nodes admit more connections, usually with memory.limit";
     if (used->connections > used->free_elsewhere)
         (void)problem_add(list, problem,
                           "if this node failed, the others could take only %" PRIu64
@@ -175,11 +177,12 @@ void status_limits_add_node(json_t *list, const struct status_limits_node *used)
             REPORT_TABLE_SENDERS_MAX);
 }
 
-/* UINT64_MAX: there is no other node, or one has not said. */
+/* UINT64_MAX: another node is down or has not said, or the site does not survive a failure
+ * anyway. */
 static uint64_t free_elsewhere(const struct members *members)
 {
     uint64_t sum = 0;
-    bool has_others = false;
+    uint32_t others = 0;
 
     MEMBERS_EACH (slot, id, members) {
         const struct peer_health *peer = &members->list[slot].health;
@@ -189,12 +192,12 @@ static uint64_t free_elsewhere(const struct members *members)
         if (slot == members->self ||
             (members_node(members, id, &member) && (member.dead || member.leaving)))
             continue;
-        if (max == 0)
+        if (max == 0 || atomic_load(&peer->level) == 0)
             return UINT64_MAX;
         sum += max - min_u32(max, atomic_load(&peer->connections));
-        has_others = true;
+        others++;
     }
-    return has_others ? sum : UINT64_MAX;
+    return others >= 2 ? sum : UINT64_MAX;
 }
 
 void status_limits_add(struct node *node, json_t *list)

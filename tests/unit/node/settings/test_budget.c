@@ -88,7 +88,7 @@ Test(budget, connections_take_up_to_half_and_the_other_budgets_shrink)
         each = budget_connection_bytes(&options);
         most = budget_connections_max(&options) / each;
         cr_assert_leq(most * each, mib * MIB / 2);
-        cr_assert(mib < 128 || most == mib * MIB / 2 / each, "%" PRIu64 " MiB", mib);
+        cr_assert(mib < 144 || most == mib * MIB / 2 / each, "%" PRIu64 " MiB", mib);
         cr_assert_eq(budget_available(&options, 100), mib * MIB);
         cr_assert_eq(budget_available(&options, UINT32_MAX), BUDGET_LIMIT_MIN);
         for (uint64_t open = 0; open <= most; open += most / 8)

@@ -68,7 +68,8 @@ Test(site_change, only_a_node_that_relieves_the_fullest_adds_capacity)
         cr_assert_not(site_change_adds_no_capacity(nodes, nodes, 3, warning), "%u nodes", nodes);
     }
     cr_assert(site_change_adds_no_capacity(9, 4, 3, warning));
-    cr_assert_str_eq(warning, "9 nodes store no more than 8, because the fullest keeps 2 of the 4 "
-                              "shards; for more space, grow to 12 nodes, use larger disks, or get "
-                              "more shards with millrace restore --split");
+    cr_assert_str_eq(warning,
+                     "9 nodes would store no more than 8, because the fullest keeps 2 of the 4 "
+                     "shards; for more space, grow to 12 nodes, use larger disks, or get "
+                     "more shards with millrace restore --split");
 }

@@ -131,6 +131,8 @@ Test(peer_reports, connections_lower_the_budgets_of_the_site_but_not_its_limit)
     node.connections = 9000;
     peer_reports_tick(&worker, now_ms, false);
     cr_assert_eq(memory_available(), available);
+    cr_assert_eq(memory_budget(BUDGET_INGEST), budget_bytes(LIMIT, BUDGET_INGEST));
+    cr_assert_lt(memory_budget(BUDGET_HEADS), budget_bytes(LIMIT, BUDGET_HEADS));
     expect_sent(GOLDEN_DIR "/memory_v3.bin");
     peer_reports_receive_memory(&worker, THERE, NULL, sent);
     peer_reports_tick(&worker, now_ms, false);
