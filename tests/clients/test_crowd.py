@@ -5,6 +5,7 @@ instructions. CROWD_DEVICES sets the number of devices. The guest reports its pr
 build/clients/crowd-DEVICES.log.
 """
 import os
+import pathlib
 import platform
 import re
 import shutil
@@ -40,12 +41,11 @@ def kernel():
 def make_initramfs(root):
     for folder in "bin", "proc", "sys", "dev":
         (root / folder).mkdir(parents=True)
-    for name in "millraced", "millrace", "crowd_driver":
-        output_of("strip", "-o", root / "bin" / name, BIN / name)
-        for library in re.findall(r"(/\S+) \(", output_of("ldd", BIN / name)):
+    for program in BIN / "millraced", BIN / "millrace", BIN / "crowd_driver", pathlib.Path(shutil.which("busybox")):
+        output_of("strip", "-o", root / "bin" / program.name, program)
+        for library in re.findall(r"(/\S+) \(", run("ldd", program).stdout):  # It fails for a static BusyBox.
             (root / library[1:]).parent.mkdir(parents=True, exist_ok=True)
             shutil.copy(library, root / library[1:])
-    shutil.copy(shutil.which("busybox"), root / "bin")
     for name in set(output_of("busybox", "--list").split()) - {"busybox"}:
         (root / "bin" / name).symlink_to("busybox")
     shutil.copy(ROOT / "tests/clients/crowd_guest.sh", root / "init")

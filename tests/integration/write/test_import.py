@@ -416,8 +416,8 @@ def test_readings_are_numbers_however_many_words_come_first(site, tmp_path):
 
 
 def test_a_string_field_keeps_its_texts_but_no_readings(site):
-    ok(site, "write", "--db", "kept", data='t name="x",lot="x",flow="Bad",said="x" 1\n')
+    ok(site, "write", "--db", "words_kept", data='t name="x",lot="x",flow="Bad",said="x" 1\n')
     names = ["Ann", "Bo", "Cy", "Di", "Ed", "42"]
-    ok(site, "import", "--db", "kept", "--table", "t", data="time,name,lot,flow,said:string\n" + "".join(
+    ok(site, "import", "--db", "words_kept", "--table", "t", data="time,name,lot,flow,said:string\n" + "".join(
         f"{1767225600 + at},{name},031{at},{at},7\n" for at, name in enumerate(names)))
-    assert types_of(site, "kept") == "time,flow:string,flow_float:float,lot:string,name:string,said:string"
+    assert types_of(site, "words_kept") == "time,flow:string,flow_float:float,lot:string,name:string,said:string"
