@@ -137,7 +137,7 @@ static enum err take_place(struct mqtt_roster_entry *entry, const struct access_
     if (count >= count_max)
         err = err_set(ERR_LIMIT,
                       "MQTT has %" PRIu32 " connections, which is its share of limits.connections; "
-                      "raise that limit, which memory.limit and LimitNOFILE also bound",
+                      "raise that or memory.limit",
                       count);
     else
         err = gate_seat(entry->worker, key, &entry->seat);
