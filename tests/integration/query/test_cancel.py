@@ -38,7 +38,7 @@ def test_scans_end_with_the_clients_that_wait_for_them(make_cluster):
     ended = total(cluster, "millrace_scan_ended_total") - ended
     canceled = total(cluster, "millrace_scan_canceled_total")
     print(f"{ended} scans, {canceled} canceled")
-    assert ended <= CLIENTS * SHARDS
+    assert ended <= 2 * CLIENTS * SHARDS  # The leader races a follower whose scan is late.
     assert canceled >= CLIENTS * SHARDS / 4
     assert total(cluster, "millrace_query_canceled_total") >= CLIENTS / 4
 
