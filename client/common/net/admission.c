@@ -7,7 +7,7 @@ enum {
     SPARE_PARTS = 16,
     SPARE_MAX = 128,
     HANDSHAKES_MIN = 64,
-    HANDSHAKE_PARTS = 16, /* Even a full node lets this fraction of its connections shake hands. */
+    HANDSHAKE_PARTS = 16, /* A full node still allows handshakes for this fraction. */
     HANDSHAKE_EXTRA = 2,  /* A handshake in flight takes the memory of so many more connections. */
 };
 

@@ -220,7 +220,7 @@ MUST_CHECK enum err native_access_sign_call(const struct native_conn *conn,
                                             const struct buf *payload, struct bytes *out);
 /** Follow access.required and tls.mode, and close the connections that no longer qualify. */
 void native_access_reconfigure(struct native_server *server);
-/** Close the connection if it has lost its seat, or is that of a stranger who has had its time. */
+/** Close the connection if it exceeds its client's limit, or has not authenticated in time. */
 void native_access_check(struct native_conn *conn, struct admission *sweep, uint64_t now_ms);
 /** Make the producer of an entry the client's own, so that no other can use up its numbers, and
  * add the client's bound tag. `header` is a copy of the entry's. ERR_INVALID, ERR_NO_MEMORY. */
