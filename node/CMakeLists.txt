@@ -1,7 +1,7 @@
 # node: the process. millraced is main.c on top of node_core.
 include(api/http/llhttp.cmake)
 add_folders(node_core
-    settings worker
+    settings worker deliveries
     cluster/membership cluster/health cluster/repair/state cluster/replica cluster/meta cluster/shard
     cluster/routing cluster/repair
     site/authority site/audit

@@ -29,7 +29,7 @@ enum report_kind {
     REPORT_PORT_WARNING, /* port_flows.h */
     REPORT_PORT_LOSS,
     REPORT_PORT_FAULT,
-    REPORT_SENDER,           /* senders.h: one that has delivered. */
+    REPORT_SENDER,           /* deliveries.h: one that has delivered. */
     REPORT_SENDER_ALIAS,     /* The same, by a credential, an address or a client. */
     REPORT_SENDER_REFUSED,   /* The refusals of a known sender. */
     REPORT_SENDER_DEFERRED,  /* The requests that it is told to repeat later. */

@@ -5,37 +5,37 @@
 #include "client/common/net/networks.h"
 #include "client/common/net/refusal.h"
 #include "node/api/http/http_otlp.h"
-#include "node/worker/senders.h"
+#include "node/deliveries/deliveries.h"
 #include "node/worker/worker.h"
 #include "storage/base/log_line.h"
 #include "storage/base/metric.h"
 
 enum { LOG_MS = 10000 };
 
-static struct senders_peer sender_of(const struct http_conn *conn,
-                                     enum port_flows_protocol protocol)
+static struct deliveries_peer sender_of(const struct http_conn *conn,
+                                        enum port_flows_protocol protocol)
 {
-    return (struct senders_peer){protocol, conn->address, conn->server->handlers.access,
-                                 .key = &conn->request.key};
+    return (struct deliveries_peer){protocol, conn->address, conn->server->handlers.access,
+                                    .key = &conn->request.key};
 }
 
 static void refuse(const struct http_conn *conn, enum port_flows_protocol protocol,
-                   enum senders_reason reason, const char *cause)
+                   enum deliveries_reason reason, const char *cause)
 {
-    struct senders_peer sender = sender_of(conn, protocol);
+    struct deliveries_peer sender = sender_of(conn, protocol);
 
-    senders_refuse(&sender, reason, cause, NULL, worker_now_ms());
+    deliveries_refuse(&sender, reason, cause, NULL, worker_now_ms());
 }
 
 static void deliver(struct http_conn *conn, enum port_flows_protocol protocol)
 {
-    struct senders_peer sender = sender_of(conn, protocol);
+    struct deliveries_peer sender = sender_of(conn, protocol);
     uint64_t loop_ms = uv_now(conn->server->loop);
 
     if (conn->report_ms == 0)
-        senders_excuse(&sender, conn->request.is_basic, worker_now_ms());
+        deliveries_excuse(&sender, conn->request.is_basic, worker_now_ms());
     if (loop_ms >= conn->report_ms)
-        conn->report_ms = loop_ms + senders_deliver(&sender, worker_now_ms());
+        conn->report_ms = loop_ms + deliveries_add(&sender, worker_now_ms());
 }
 
 static void warn(const struct http_conn *conn, enum port_flows_protocol protocol,
@@ -60,13 +60,13 @@ static void report_failure(const struct http_conn *conn, enum port_flows_protoco
     /* vmagent begins with zstd, and sends the same batch with Snappy if that is refused. */
     if (status == HTTP_STATUS_UNSUPPORTED_MEDIA_TYPE && request->prometheus.is_zstd &&
         protocol == PORT_FLOWS_REMOTE_WRITE) {
-        refuse(conn, protocol, SENDERS_PROBE, problem);
+        refuse(conn, protocol, DELIVERIES_PROBE, problem);
         return;
     }
     if (status == HTTP_STATUS_UNAUTHORIZED)
-        refuse(conn, protocol, SENDERS_LOGIN, problem);
+        refuse(conn, protocol, DELIVERIES_LOGIN, problem);
     else if (!request->has_stored && !http_access_is_stranger(conn))
-        refuse(conn, protocol, SENDERS_ROWS, problem);
+        refuse(conn, protocol, DELIVERIES_ROWS, problem);
     /* A client may not choose a database that it cannot write to as the place for its text. */
     if (status == HTTP_STATUS_FORBIDDEN)
         database.size = 0;
@@ -89,14 +89,15 @@ void http_report_result(struct http_conn *conn, const struct ingest_result *resu
 static bool report_repetition(const struct http_conn *conn, enum port_flows_protocol protocol,
                               const char *problem)
 {
-    struct senders_peer sender = sender_of(conn, protocol);
+    struct deliveries_peer sender = sender_of(conn, protocol);
 
-    if (!senders_repeats(&sender, conn->request.digest, worker_now_ms()))
+    if (!deliveries_repeats(&sender, conn->request.digest, worker_now_ms()))
         return false;
-    senders_refuse(&sender, SENDERS_ROWS, problem,
-                   "it repeats this batch instead of sending newer rows; let it drop a batch after "
-                   "status 400, in Telegraf's output http with non_retryable_statuscodes = [400]",
-                   worker_now_ms());
+    deliveries_refuse(
+        &sender, DELIVERIES_ROWS, problem,
+        "it repeats this batch instead of sending newer rows; let it drop a batch after "
+        "status 400, in Telegraf's output http with non_retryable_statuscodes = [400]",
+        worker_now_ms());
     return true;
 }
 
@@ -123,10 +124,10 @@ void http_report_response(struct http_conn *conn, const struct http_answer *resp
                                                         : PORT_FLOWS_REMOTE_WRITE;
     problem = response->problem != NULL ? response->problem : http_status_reason(status);
     if (is_deferred) {
-        struct senders_peer sender = sender_of(conn, protocol);
+        struct deliveries_peer sender = sender_of(conn, protocol);
 
         if (!http_access_is_stranger(conn))
-            senders_defer(&sender, problem, worker_now_ms());
+            deliveries_defer(&sender, problem, worker_now_ms());
         return;
     }
     if (has_failed)
@@ -138,12 +139,12 @@ void http_report_response(struct http_conn *conn, const struct http_answer *resp
 
 void http_report_grpc(const struct http_conn *conn)
 {
-    struct senders_peer sender = sender_of(conn, PORT_FLOWS_OTLP);
+    struct deliveries_peer sender = sender_of(conn, PORT_FLOWS_OTLP);
 
-    senders_refuse(&sender, SENDERS_PLAINTEXT, "Millrace supports neither gRPC nor HTTP/2",
-                   "in a Collector, use the exporter otlp_http; in an SDK, set "
-                   "OTEL_EXPORTER_OTLP_PROTOCOL=http/protobuf",
-                   worker_now_ms());
+    deliveries_refuse(&sender, DELIVERIES_PLAINTEXT, "Millrace supports neither gRPC nor HTTP/2",
+                      "in a Collector, use the exporter otlp_http; in an SDK, set "
+                      "OTEL_EXPORTER_OTLP_PROTOCOL=http/protobuf",
+                      worker_now_ms());
 }
 
 void http_report_exporter(const struct http_conn *conn, const char *problem)
@@ -179,12 +180,13 @@ bool http_report_plaintext(const struct http_conn *conn, struct slice start)
     } else if (!path_ends_with(path, "/write") && !path_ends_with(path, "/write_lp")) {
         return false;
     }
-    refuse(conn, protocol, SENDERS_PLAINTEXT, "a write came without TLS, which this port requires");
+    refuse(conn, protocol, DELIVERIES_PLAINTEXT,
+           "a write came without TLS, which this port requires");
     return true;
 }
 
 void http_report_end(const struct http_conn *conn)
 {
     if (refusal_is_of_handshake(&conn->conn) && !conn->server->options.admin)
-        refuse(conn, PORT_FLOWS_HTTP, SENDERS_HANDSHAKE, err_detail());
+        refuse(conn, PORT_FLOWS_HTTP, DELIVERIES_HANDSHAKE, err_detail());
 }

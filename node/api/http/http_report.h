@@ -1,6 +1,6 @@
 /*
- * http_report.h - reports the senders of writes (node/worker/senders.h), and the writes that were
- * not stored as they came (node/worker/port_flows.h).
+ * http_report.h - reports the senders of writes (node/deliveries/deliveries.h), and the writes that
+ * were not stored as they came (node/worker/port_flows.h).
  *
  * Every response to a write passes through http_answer(), which calls this module. So a new way to
  * refuse a write is reported without further code. Only the site's own outages are left out,

@@ -1,5 +1,6 @@
 /*
- * native_report.h - tells node/worker/senders.h which clients the native port serves and refuses.
+ * native_report.h - tells node/deliveries/deliveries.h which clients the native port serves and
+ * refuses.
  *
  * The admin socket has no senders.
  *

@@ -7,7 +7,7 @@
 #include <string.h>
 
 #include "client/common/net/networks.h"
-#include "node/worker/senders.h"
+#include "node/deliveries/deliveries.h"
 #include "node/worker/worker.h"
 #include "storage/base/clk.h"
 #include "storage/base/log_line.h"
@@ -79,20 +79,21 @@ void line_source_add(const struct line_source *source, enum line_count count, ui
 
 /* ---- Reports ------------------------------------------------------------------------------- */
 
-static struct senders_peer sender_of(enum line_transport transport, const struct in6_addr *address)
+static struct deliveries_peer sender_of(enum line_transport transport,
+                                        const struct in6_addr *address)
 {
-    return (struct senders_peer){transport == LINE_UDP ? PORT_FLOWS_UDP : PORT_FLOWS_TCP,
-                                 .address = *address};
+    return (struct deliveries_peer){transport == LINE_UDP ? PORT_FLOWS_UDP : PORT_FLOWS_TCP,
+                                    .address = *address};
 }
 
 void line_source_deliver(const struct line_source *source)
 {
     _Atomic uint64_t *report_ms = &tables[source->transport].report_ms[source->at];
-    struct senders_peer sender = sender_of(source->transport, &source->address);
+    struct deliveries_peer sender = sender_of(source->transport, &source->address);
     uint64_t now_ms = clk_coarse_ms();
 
     if (source->at == LINE_SOURCES_MAX || now_ms >= atomic_load(report_ms))
-        atomic_store(report_ms, now_ms + senders_deliver(&sender, worker_now_ms()));
+        atomic_store(report_ms, now_ms + deliveries_add(&sender, worker_now_ms()));
 }
 
 /* The setting may name a policy after a slash. */
@@ -106,7 +107,7 @@ void line_source_report(const struct line_source *source, uint64_t lost_count, c
 {
     static struct log_line_limit limit;
     _Atomic uint64_t *quiet_until_ms = &tables[source->transport].quiet_until_ms[source->at];
-    struct senders_peer sender = sender_of(source->transport, &source->address);
+    struct deliveries_peer sender = sender_of(source->transport, &source->address);
     char address[INET6_ADDRSTRLEN], text[LOG_LINE_MAX], report[FLOW_TEXT_MAX + 1];
     uint64_t now_ms = clk_coarse_ms();
     va_list args;
@@ -116,7 +117,7 @@ void line_source_report(const struct line_source *source, uint64_t lost_count, c
     va_end(args);
     (void)networks_format(&source->address, address);
     flow_set_text(report, "input from %s was not stored: %s", address, text);
-    senders_refuse(&sender, SENDERS_ROWS, text, NULL, worker_now_ms());
+    deliveries_refuse(&sender, DELIVERIES_ROWS, text, NULL, worker_now_ms());
     if (lost_count > 0)
         port_flows_lose(sender.protocol, without_policy(source->database), lost_count, report);
     else
@@ -136,11 +137,11 @@ void line_source_drop(const struct line_source *source, size_t size, const char 
 void line_source_forbid(enum line_transport transport, const struct in6_addr *address)
 {
     const char *name = line_source_transport(transport);
-    struct senders_peer sender = sender_of(transport, address);
+    struct deliveries_peer sender = sender_of(transport, address);
     char text[INET6_ADDRSTRLEN];
 
-    senders_refuse(&sender, SENDERS_LOGIN, "its address may not send to this port",
-                   "add it to udp.allow or tcp.allow, or stop the sender", worker_now_ms());
+    deliveries_refuse(&sender, DELIVERIES_LOGIN, "its address may not send to this port",
+                      "add it to udp.allow or tcp.allow, or stop the sender", worker_now_ms());
     atomic_fetch_add(&tables[transport].forbidden, 1);
     log_every(LOG_SAME_MS, LOG_WARN, "port=%s source=%s was rejected: it is not in %s.allow", name,
               networks_format(address, text), name);

@@ -38,7 +38,7 @@ const char *line_source_transport(enum line_transport transport);
 struct line_source line_source_of(enum line_transport transport, const struct in6_addr *address,
                                   const char *database);
 void line_source_add(const struct line_source *source, enum line_count count, uint64_t amount);
-/** Report that rows of a source are stored (node/worker/senders.h). */
+/** Report that rows of a source are stored (node/deliveries/deliveries.h). */
 void line_source_deliver(const struct line_source *source);
 /** Log and report a loss of `lost_count` lines or pieces of text, or a warning if that is 0. */
 void line_source_report(const struct line_source *source, uint64_t lost_count, const char *format,

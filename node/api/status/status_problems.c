@@ -20,6 +20,7 @@
 #include "node/api/status/status_tasks.h"
 #include "node/cluster/replica/replica.h"
 #include "node/cluster/routing/query_followers.h"
+#include "node/deliveries/deliveries.h"
 #include "node/rules/schedule/notifier_flows.h"
 #include "node/rules/schedule/ruler_flows.h"
 #include "node/site/audit/audit.h"
@@ -30,7 +31,6 @@
 #include "node/site/tokens/token_watch.h"
 #include "node/worker/port_flows.h"
 #include "node/worker/report_table.h"
-#include "node/worker/senders.h"
 #include "node/write/mqtt/mqtt_flows.h"
 #include "storage/base/metric.h"
 #include "storage/base/rand.h"
@@ -142,7 +142,7 @@ static void add_sender(void *site, const struct flow *flow)
 
     problem_flow_add(site, flow);
     problem_set(json_array_get(origin->list, json_array_size(origin->list) - 1), "grace_s",
-                SENDERS_GRACE_S);
+                DELIVERIES_GRACE_S);
 }
 
 static bool has_marks(const json_t *uplinks, const char *name)
@@ -260,7 +260,7 @@ static json_t *find_of_flows(struct worker *worker, const json_t *facts)
     (void)report_table_each(REPORT_FOLLOWER, worker_now_ms(), add_late_follower, site.list);
     add_lost_reports(&own);
     status_limits_add(worker->node, site.list);
-    senders_each(worker_now_ms(), add_sender, &site);
+    deliveries_each(worker_now_ms(), add_sender, &site);
     return site.list;
 }
 

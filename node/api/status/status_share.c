@@ -5,9 +5,9 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "node/api/status/status_deliveries.h"
 #include "node/api/status/status_health.h"
 #include "node/api/status/status_internal.h"
-#include "node/api/status/status_senders.h"
 #include "node/api/status/status_tasks.h"
 #include "node/cluster/health/peer_reports.h"
 #include "node/cluster/meta/meta_old_ids.h"
@@ -55,7 +55,7 @@ void status_share_send(struct worker *worker, uint64_t now_ms)
         json_pack("{s:I, s:o, s:o, s:b, s:b}", "rules", (json_int_t)rules, "problems", problems,
                   "findings", findings, "old_ids", has_old_ids, "no_settings", lacks_settings);
     (void)json_object_set_new(report, "health", status_health_observe(worker, now_ms));
-    status_senders_put(report, now_ms);
+    status_deliveries_put(report, now_ms);
     dumped = json_dumps(report, JSON_COMPACT);
     if (dumped != NULL) {
         keep(worker->node->server, slice_from_text(dumped));

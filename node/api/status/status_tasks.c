@@ -6,8 +6,8 @@
 
 #include "client/common/monitoring/problem_flow.h"
 #include "client/common/protocol/gateway_flows.h"
+#include "node/api/status/status_deliveries.h"
 #include "node/api/status/status_health.h"
-#include "node/api/status/status_senders.h"
 #include "node/worker/report_table.h"
 
 /* A REPORT_NODE is these, followed by the JSON with "problems" and "findings". */
@@ -198,7 +198,7 @@ enum err status_tasks_put(uint64_t server, struct slice text, uint64_t now_ms)
     for (size_t i = 0; is_valid && i < json_array_size(findings); i++)
         is_valid = strlen(problem_string(json_array_get(findings, i), "id")) == PROBLEM_ID_DIGITS;
     if (is_valid) {
-        status_senders_take(root, now_ms);
+        status_deliveries_take(root, now_ms);
         status_health_put(server, json_object_get(root, "health"), now_ms);
         (void)json_object_del(root, "health");
     }

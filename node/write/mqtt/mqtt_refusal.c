@@ -4,29 +4,30 @@
 
 #include "client/common/net/networks.h"
 #include "client/common/net/refusal.h"
+#include "node/deliveries/deliveries.h"
 #include "node/site/audit/audit_tally.h"
-#include "node/worker/senders.h"
 
-static struct senders_peer sender_of(const struct mqtt_inbox *inbox)
+static struct deliveries_peer sender_of(const struct mqtt_inbox *inbox)
 {
     char address[INET6_ADDRSTRLEN];
     bool is_named = strcmp(inbox->name, networks_format(&inbox->address, address)) != 0 &&
                     !text_starts_with(inbox->name, MQTT_REFUSAL_ASSIGNED) &&
                     strstr(inbox->name, "mrt_") == NULL;
 
-    return (struct senders_peer){PORT_FLOWS_MQTT, inbox->address, &inbox->context->worker->access,
-                                 inbox->credential, is_named ? inbox->name : NULL};
+    return (struct deliveries_peer){PORT_FLOWS_MQTT, inbox->address,
+                                    &inbox->context->worker->access, inbox->credential,
+                                    is_named ? inbox->name : NULL};
 }
 
-static void refuse(const struct mqtt_inbox *inbox, enum senders_reason reason, const char *cause,
+static void refuse(const struct mqtt_inbox *inbox, enum deliveries_reason reason, const char *cause,
                    const char *remedy)
 {
-    struct senders_peer sender;
+    struct deliveries_peer sender;
 
     if (inbox->credential == NULL)
         return;
     sender = sender_of(inbox);
-    senders_refuse(&sender, reason, cause, remedy, worker_now_ms());
+    deliveries_refuse(&sender, reason, cause, remedy, worker_now_ms());
 }
 
 void mqtt_refusal_of_login(const struct mqtt_session *session, enum mqtt_reason reason)
@@ -36,7 +37,7 @@ void mqtt_refusal_of_login(const struct mqtt_session *session, enum mqtt_reason 
     if (is_denied && session->version == 0)
         audit_tally_refuse(&session->conn, "mqtt");
     if (reason != MQTT_UNAVAILABLE)
-        refuse(&session->inbox, SENDERS_LOGIN, err_detail(),
+        refuse(&session->inbox, DELIVERIES_LOGIN, err_detail(),
                is_denied                       ? NULL
                : reason == MQTT_QUOTA_EXCEEDED ? "raise that limit, or connect fewer devices"
                                                : "correct the device's MQTT settings");
@@ -48,34 +49,34 @@ void mqtt_refusal_of_end(const struct mqtt_session *session, enum err err)
 
     if (err == ERR_VERSION && plaintext.size > 0 && plaintext.data[0] == MQTT_CONNECT << 4) {
         audit_tally_refuse(&session->conn, "mqtt");
-        refuse(&session->inbox, SENDERS_PLAINTEXT, err_detail(), NULL);
+        refuse(&session->inbox, DELIVERIES_PLAINTEXT, err_detail(), NULL);
     } else if (refusal_is_of_handshake(&session->conn)) {
-        refuse(&session->inbox, SENDERS_HANDSHAKE, err_detail(), NULL);
+        refuse(&session->inbox, DELIVERIES_HANDSHAKE, err_detail(), NULL);
     } else if (err == ERR_INVALID && session->version != 0) {
-        refuse(&session->inbox, SENDERS_LOGIN, err_detail(), NULL);
+        refuse(&session->inbox, DELIVERIES_LOGIN, err_detail(), NULL);
     }
 }
 
 void mqtt_refusal_of_rows(const struct mqtt_inbox *inbox, const char *cause)
 {
-    refuse(inbox, SENDERS_ROWS, cause,
+    refuse(inbox, DELIVERIES_ROWS, cause,
            "correct the device, its rule or its permission; see millrace mqtt status");
 }
 
 void mqtt_refusal_take_over(const struct mqtt_inbox *inbox)
 {
-    struct senders_peer sender = sender_of(inbox);
+    struct deliveries_peer sender = sender_of(inbox);
 
-    senders_take_over(&sender, worker_now_ms());
+    deliveries_take_over(&sender, worker_now_ms());
 }
 
 void mqtt_refusal_deliver(struct mqtt_inbox *inbox)
 {
     uint64_t loop_ms = uv_now(&inbox->context->worker->loop);
-    struct senders_peer sender;
+    struct deliveries_peer sender;
 
     if (inbox->credential == NULL || loop_ms < inbox->report_ms)
         return;
     sender = sender_of(inbox);
-    inbox->report_ms = loop_ms + senders_deliver(&sender, worker_now_ms());
+    inbox->report_ms = loop_ms + deliveries_add(&sender, worker_now_ms());
 }

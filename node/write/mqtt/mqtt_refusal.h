@@ -1,5 +1,6 @@
 /*
- * mqtt_refusal.h - tells node/worker/senders.h which devices the MQTT port serves and refuses.
+ * mqtt_refusal.h - tells node/deliveries/deliveries.h which devices the MQTT port serves and
+ * refuses.
  *
  * Only a connection that has sent CONNECT or begun a TLS handshake counts, so that port scans and
  * health checks raise nothing. Neither does a node that cannot check logins yet, as after each

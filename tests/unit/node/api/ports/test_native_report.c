@@ -2,7 +2,7 @@
 
 #include <criterion/criterion.h>
 
-#include "node/worker/senders.h"
+#include "node/deliveries/deliveries.h"
 
 enum { DELIVERY_MS = 5000, NONE = -1 };
 
@@ -20,7 +20,7 @@ uint64_t worker_now_ms(void)
     return worker.loop.time;
 }
 
-uint32_t senders_deliver(const struct senders_peer *sender, uint64_t now_ms)
+uint32_t deliveries_add(const struct deliveries_peer *sender, uint64_t now_ms)
 {
     (void)now_ms;
     reported_key = sender->key;
@@ -28,8 +28,8 @@ uint32_t senders_deliver(const struct senders_peer *sender, uint64_t now_ms)
     return DELIVERY_MS;
 }
 
-void senders_refuse(const struct senders_peer *sender, enum senders_reason reason,
-                    const char *cause, const char *remedy, uint64_t now_ms)
+void deliveries_refuse(const struct deliveries_peer *sender, enum deliveries_reason reason,
+                       const char *cause, const char *remedy, uint64_t now_ms)
 {
     (void)cause, (void)remedy, (void)now_ms;
     reported_key = sender->key;
@@ -68,9 +68,9 @@ Test(native_report, a_delivery_is_reported_again_only_when_that_is_due)
 Test(native_report, refused_rows_count_once_a_second_unless_a_retry_may_succeed)
 {
     cr_assert_eq(refuse_rows(ERR_BUSY, 0), NONE);
-    cr_assert_eq(refuse_rows(ERR_NOT_FOUND, 0), SENDERS_ROWS);
+    cr_assert_eq(refuse_rows(ERR_NOT_FOUND, 0), DELIVERIES_ROWS);
     cr_assert_eq(refuse_rows(ERR_NOT_FOUND, 999), NONE);
-    cr_assert_eq(refuse_rows(ERR_NOT_FOUND, 1), SENDERS_ROWS);
+    cr_assert_eq(refuse_rows(ERR_NOT_FOUND, 1), DELIVERIES_ROWS);
 }
 
 Test(native_report, a_denial_is_a_failed_login_only_without_a_client)
@@ -78,17 +78,17 @@ Test(native_report, a_denial_is_a_failed_login_only_without_a_client)
     const struct access_key shown = {.kind = ACCESS_TOKEN};
 
     conn.key.kind = ACCESS_TRUSTED;
-    cr_assert_eq(refuse_rows(ERR_DENIED, 0), SENDERS_ROWS);
+    cr_assert_eq(refuse_rows(ERR_DENIED, 0), DELIVERIES_ROWS);
     conn.key.kind = ACCESS_TOKEN;
-    cr_assert_eq(refuse_rows(ERR_DENIED, 1000), SENDERS_LOGIN);
+    cr_assert_eq(refuse_rows(ERR_DENIED, 1000), DELIVERIES_LOGIN);
     reported = NONE;
     native_report_login(&conn, &shown);
-    cr_assert(reported == SENDERS_LOGIN && reported_key == &shown);
+    cr_assert(reported == DELIVERIES_LOGIN && reported_key == &shown);
 }
 
 Test(native_report, frames_without_tls_are_a_refusal_but_a_browser_is_not)
 {
-    cr_assert_eq(end(ERR_VERSION, "frame"), SENDERS_PLAINTEXT);
+    cr_assert_eq(end(ERR_VERSION, "frame"), DELIVERIES_PLAINTEXT);
     cr_assert_eq(end(ERR_VERSION, "GET / HTTP/1.1"), NONE);
     cr_assert_eq(end(ERR_VERSION, ""), NONE);
     cr_assert_eq(end(ERR_IO, "frame"), NONE);

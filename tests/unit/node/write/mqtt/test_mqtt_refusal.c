@@ -1,7 +1,7 @@
 /*
  * Which connections that the port refuses are a warning, and what it says.
  */
-#include "node/worker/senders.h"
+#include "node/deliveries/deliveries.h"
 #include "tests/unit/node/write/mqtt/port_rig.h"
 
 static void take_flow(void *ctx, const struct flow *flow)
@@ -13,7 +13,7 @@ static bool warning_has(const char *text)
 {
     struct flow flow = {0};
 
-    senders_each(worker_now_ms(), take_flow, &flow);
+    deliveries_each(worker_now_ms(), take_flow, &flow);
     return flow.warning[0] != '\0' &&
            (strstr(flow.warning, text) != NULL || strstr(flow.remedy, text) != NULL);
 }

@@ -1,10 +1,13 @@
-#include "node/worker/senders.h"
+#include "node/deliveries/deliveries.h"
 
+#include <assert.h>
 #include <inttypes.h>
+#include <stddef.h>
 #include <stdio.h>
 
 #include "client/common/net/networks.h"
 #include "node/worker/report_table.h"
+#include "storage/base/check.h"
 
 enum {
     DAY_MS = 86400 * 1000,
@@ -25,18 +28,25 @@ enum {
     DEVICE_MAX = 63,
 };
 
+static_assert(REPEATED_MS > NOTE_MS, "a delivery between two such refusals has been reported");
+static_assert(WANTED_MS < DELIVERIES_GRACE_S * 1000, "other nodes respond before a stop is shown");
+static_assert(DEFERRED_GAP_MS < SOON_MS, "two deferrals alone do not show a sender as behind");
+static_assert(INFERRED_MS < ATTEMPT_MS, "attempts are kept until they count");
+
 /* The lowest bit of a key says whether it is that of an alias. */
 enum key_of { OF_SENDER = 0, OF_CREDENTIAL = 1, OF_ADDRESS = 3, OF_CLIENT = 5, OF_ATTEMPT = 6 };
 
 /* A REPORT_SENDER. One that is only learned from another node has no place. */
 struct known {
-    struct senders_history history;
+    struct deliveries_history history;
     struct place {
         enum port_flows_protocol protocol;
         struct in6_addr address;
         char device[DEVICE_MAX + 1];
     } place;
 };
+
+static_assert(offsetof(struct known, history) == 0, "an alias is read like a sender");
 
 /* Refusals without a delivery between them. */
 struct streak {
@@ -45,11 +55,30 @@ struct streak {
     uint64_t count;
     uint64_t credential; /* 0: it has shown none. */
     uint64_t attempt;    /* The key of the attempts from which it is inferred; 0: it is not. */
-    enum senders_reason reason;
+    enum deliveries_reason reason;
     struct place place;
     char client[ACCESS_NAME_MAX + 1], cause[ERR_DETAIL_MAX];
     const char *remedy;
 };
+
+/* ---- Invariants ---------------------------------------------------------------------------- */
+
+static bool is_alias(uint64_t key)
+{
+    return (key & 1) != 0;
+}
+
+static bool is_valid_history(const struct deliveries_history *history)
+{
+    return history->count >= 1 && history->count <= REGULAR_COUNT &&
+           history->interval_ms <= DAY_MS && memchr(history->client, 0, sizeof history->client);
+}
+
+static bool is_valid_streak(const struct streak *streak)
+{
+    return streak->count >= 1 && streak->first_ms <= streak->last_ms &&
+           (streak->attempt == 0 || streak->reason != DELIVERIES_ROWS);
+}
 
 /* ---- Keys ---------------------------------------------------------------------------------- */
 
@@ -100,11 +129,12 @@ static uint64_t credential_key(const struct access_key *key)
                     0);
 }
 
-static struct place place_of(const struct senders_peer *sender)
+static struct place place_of(const struct deliveries_peer *sender)
 {
     struct place place = {sender->protocol, sender->address, ""};
     const char *device = sender->device != NULL ? sender->device : "";
 
+    DCHECK(sender->protocol < PORT_FLOWS_PROTOCOLS);
     /* Long identifiers often differ only at their ends. */
     if (strlen(device) > DEVICE_MAX)
         (void)snprintf(place.device, sizeof place.device, "%.50s...%08" PRIx32, device,
@@ -115,7 +145,7 @@ static struct place place_of(const struct senders_peer *sender)
 }
 
 /* Even that of an expired token. NULL: the site has none for the credential. */
-static const struct access_client *client_of(const struct senders_peer *sender)
+static const struct access_client *client_of(const struct deliveries_peer *sender)
 {
     if (sender->access == NULL || sender->key == NULL)
         return NULL;
@@ -127,52 +157,55 @@ static const struct access_client *client_of(const struct senders_peer *sender)
 
 static struct report_slot history_slot(uint64_t key, uint64_t now_ms)
 {
-    return (key & 1) != 0 ? (struct report_slot){REPORT_SENDER_ALIAS, key, now_ms, ALIAS_MS}
-                          : (struct report_slot){REPORT_SENDER, key, now_ms, DAY_MS};
+    return is_alias(key) ? (struct report_slot){REPORT_SENDER_ALIAS, key, now_ms, ALIAS_MS}
+                         : (struct report_slot){REPORT_SENDER, key, now_ms, DAY_MS};
 }
 
-bool senders_find(uint64_t key, uint64_t now_ms, struct senders_history *ret_history)
+bool deliveries_find(uint64_t key, uint64_t now_ms, struct deliveries_history *ret_history)
 {
     struct known known;
 
     if (!report_table_get(history_slot(key, now_ms).kind, key, now_ms, sizeof known, &known))
         return false;
+    DCHECK(is_valid_history(&known.history));
     *ret_history = known.history;
     return true;
 }
 
 /* The history of a key, or a zeroed one. The other nodes will send theirs. */
-static struct senders_history want(uint64_t key, uint64_t now_ms)
+static struct deliveries_history want(uint64_t key, uint64_t now_ms)
 {
-    struct senders_history history = {0};
+    struct deliveries_history history = {0};
 
     report_table_put((struct report_slot){REPORT_SENDER_WANTED, key, now_ms, WANTED_MS}, NULL, 0);
-    (void)senders_find(key, now_ms, &history);
+    (void)deliveries_find(key, now_ms, &history);
     return history;
 }
 
 static void keep_newer(void *ctx, void *record)
 {
-    const struct senders_history *learned = ctx;
-    struct senders_history *own = record;
+    const struct deliveries_history *learned = ctx;
+    struct deliveries_history *own = record;
 
     if (own->count == 0 || learned->delivered_ms > own->delivered_ms)
         *own = *learned;
 }
 
-void senders_learn(uint64_t key, const struct senders_history *history, uint64_t now_ms)
+void deliveries_learn(uint64_t key, const struct deliveries_history *history, uint64_t now_ms)
 {
-    struct senders_history learned = *history;
+    struct deliveries_history learned = *history;
 
+    if (!is_valid_history(&learned)) /* It comes from the network. */
+        return;
     report_table_update(history_slot(key, now_ms),
-                        (key & 1) != 0 ? sizeof learned : sizeof(struct known), keep_newer,
+                        is_alias(key) ? sizeof learned : sizeof(struct known), keep_newer,
                         &learned);
 }
 
 static void add_delivery(void *ctx, void *record)
 {
     struct known *next = ctx, *known = record;
-    const struct senders_history *last = &known->history;
+    const struct deliveries_history *last = &known->history;
     uint64_t now_ms = next->history.delivered_ms;
     uint64_t gap_ms =
         last->count > 0 && now_ms > last->delivered_ms ? now_ms - last->delivered_ms : 0;
@@ -181,17 +214,18 @@ static void add_delivery(void *ctx, void *record)
     next->history.interval_ms =
         gap_ms > last->interval_ms / 2 ? (uint32_t)gap_ms : last->interval_ms / 2;
     next->history.count = last->count + (last->count < REGULAR_COUNT);
+    DCHECK(is_valid_history(&next->history));
     *known = *next;
 }
 
 /* A node that restarts forgets a credential, and only the others can know it. So they are told,
  * and again now and then, since they restart too. The key spreads those times over the period. */
-static void note_credential(uint64_t key, const struct senders_history *history)
+static void note_credential(uint64_t key, const struct deliveries_history *history)
 {
     uint64_t now_ms = history->delivered_ms, phase_ms = key % SHARE_MS;
-    struct senders_history last;
+    struct deliveries_history last;
 
-    if (!senders_find(key, now_ms, &last) ||
+    if (!deliveries_find(key, now_ms, &last) ||
         (last.delivered_ms + phase_ms) / SHARE_MS != (now_ms + phase_ms) / SHARE_MS)
         report_table_put((struct report_slot){REPORT_SENDER_REQUESTED, key, now_ms, WANTED_MS},
                          NULL, 0);
@@ -200,17 +234,17 @@ static void note_credential(uint64_t key, const struct senders_history *history)
 
 static void keep_first(void *history, void *record)
 {
-    struct senders_history *first = record;
+    struct deliveries_history *first = record;
 
     if (first->count == 0)
-        *first = *(const struct senders_history *)history;
+        *first = *(const struct deliveries_history *)history;
 }
 
-uint32_t senders_deliver(const struct senders_peer *sender, uint64_t now_ms)
+uint32_t deliveries_add(const struct deliveries_peer *sender, uint64_t now_ms)
 {
     const struct access_client *client = client_of(sender);
     struct known known = {{.delivered_ms = now_ms}, place_of(sender)};
-    const struct senders_history *history = &known.history;
+    const struct deliveries_history *history = &known.history;
     uint64_t credential = credential_key(sender->key);
 
     (void)stpcpy(known.history.client, client != NULL ? client->name : "");
@@ -237,37 +271,42 @@ static void extend(void *ctx, void *record)
     struct streak next = *(const struct streak *)ctx, *streak = record;
     bool goes_on = streak->count > 0 && streak->first_ms > next.first_ms;
 
-    if (streak->count > 0)
-        next.gap_ms = next.last_ms > streak->last_ms ? next.last_ms - streak->last_ms : 0;
+    if (streak->count > 0) {
+        if (next.last_ms < streak->last_ms) /* Each worker reads the clock once in a turn. */
+            next.last_ms = streak->last_ms;
+        next.gap_ms = next.last_ms - streak->last_ms;
+    }
     /* A client that backs off doubles its pauses. A much longer one ends its attempts. */
     if (next.attempt != 0 && next.gap_ms > 4 * streak->gap_ms + INFERRED_MS)
         goes_on = false;
     next.first_ms = goes_on ? streak->first_ms : next.last_ms;
     next.count = goes_on ? streak->count + 1 : 1;
+    DCHECK(is_valid_streak(&next));
     *streak = next;
 }
 
 static void count(enum report_kind kind, uint64_t key, uint64_t valid_ms, struct streak refusal)
 {
+    DCHECK(is_alias(key) == (kind == REPORT_UNKNOWN));
     refusal.key = key;
     report_table_update((struct report_slot){kind, key, refusal.last_ms, valid_ms}, sizeof refusal,
                         extend, &refusal);
 }
 
-static const char *usual_remedy(enum senders_reason reason)
+static const char *usual_remedy(enum deliveries_reason reason)
 {
-    if (reason == SENDERS_HANDSHAKE)
+    if (reason == DELIVERIES_HANDSHAKE)
         return "give the sender the site's CA certificate, and check its clock, the host name that "
                "it uses, and its own certificate if it has one";
-    if (reason == SENDERS_PLAINTEXT)
+    if (reason == DELIVERIES_PLAINTEXT)
         return "turn on TLS in the sender, as with https://, and give it the site's CA certificate";
-    if (reason == SENDERS_LOGIN)
+    if (reason == DELIVERIES_LOGIN)
         return "give the sender a valid token or certificate of a client with the role writer";
     return "correct the sender, or the database or the permission that it needs";
 }
 
 /* The site records the use of tokens, so an expired one is known even after a restart. */
-static bool has_expired_in_use(const struct senders_peer *sender,
+static bool has_expired_in_use(const struct deliveries_peer *sender,
                                const struct access_client *client)
 {
     return client != NULL && access_find(sender->access, sender->key) == NULL &&
@@ -276,19 +315,19 @@ static bool has_expired_in_use(const struct senders_peer *sender,
 }
 
 /* Attribute a refusal by its credential. False: it is of no known sender. */
-static bool count_known(const struct senders_peer *sender, struct streak refusal)
+static bool count_known(const struct deliveries_peer *sender, struct streak refusal)
 {
     const struct access_client *client = client_of(sender);
-    struct senders_history used = {0}, history;
+    struct deliveries_history used = {0}, history;
 
     if (refusal.credential != 0)
         used = want(refusal.credential, refusal.last_ms);
-    if (refusal.reason == SENDERS_LOGIN && client == NULL && used.count == 0)
+    if (refusal.reason == DELIVERIES_LOGIN && client == NULL && used.count == 0)
         return false;
     (void)stpcpy(refusal.client, client != NULL ? client->name : used.client);
     history = want(sender_key(&refusal.place, refusal.client), refusal.last_ms);
     if (history.count == 0) {
-        if (refusal.reason != SENDERS_LOGIN ||
+        if (refusal.reason != DELIVERIES_LOGIN ||
             (used.count == 0 && !has_expired_in_use(sender, client)))
             return false;
         refusal.place.device[0] = '\0'; /* It may choose a new identifier for each attempt. */
@@ -300,8 +339,8 @@ static bool count_known(const struct senders_peer *sender, struct streak refusal
     return true;
 }
 
-void senders_refuse(const struct senders_peer *sender, enum senders_reason reason,
-                    const char *cause, const char *remedy, uint64_t now_ms)
+void deliveries_refuse(const struct deliveries_peer *sender, enum deliveries_reason reason,
+                       const char *cause, const char *remedy, uint64_t now_ms)
 {
     struct streak refusal = {.last_ms = now_ms,
                              .credential = credential_key(sender->key),
@@ -310,8 +349,9 @@ void senders_refuse(const struct senders_peer *sender, enum senders_reason reaso
                              .remedy = remedy != NULL ? remedy : usual_remedy(reason)};
 
     (void)snprintf(refusal.cause, sizeof refusal.cause, "%s", cause);
-    if (((reason == SENDERS_LOGIN || reason == SENDERS_ROWS) && count_known(sender, refusal)) ||
-        reason == SENDERS_ROWS)
+    if (((reason == DELIVERIES_LOGIN || reason == DELIVERIES_ROWS) &&
+         count_known(sender, refusal)) ||
+        reason == DELIVERIES_ROWS)
         return;
     for (char *at = refusal.cause; *at != '\0'; at++) {
         if ((unsigned char)*at < ' ' || (unsigned char)*at > '~')
@@ -324,7 +364,7 @@ void senders_refuse(const struct senders_peer *sender, enum senders_reason reaso
 }
 
 /* A sender that is behind still delivers now and then, so only a pause ends such a streak. */
-void senders_defer(const struct senders_peer *sender, const char *cause, uint64_t now_ms)
+void deliveries_defer(const struct deliveries_peer *sender, const char *cause, uint64_t now_ms)
 {
     const struct access_client *client = client_of(sender);
     struct streak deferral = {.last_ms = now_ms, .place = place_of(sender)};
@@ -335,7 +375,7 @@ void senders_defer(const struct senders_peer *sender, const char *cause, uint64_
           deferral);
 }
 
-bool senders_repeats(const struct senders_peer *sender, uint64_t digest, uint64_t now_ms)
+bool deliveries_repeats(const struct deliveries_peer *sender, uint64_t digest, uint64_t now_ms)
 {
     const struct access_client *client = client_of(sender);
     struct place place = place_of(sender);
@@ -350,19 +390,19 @@ bool senders_repeats(const struct senders_peer *sender, uint64_t digest, uint64_
     return repeats;
 }
 
-void senders_excuse(const struct senders_peer *sender, bool is_basic, uint64_t now_ms)
+void deliveries_excuse(const struct deliveries_peer *sender, bool is_basic, uint64_t now_ms)
 {
     struct place place = place_of(sender);
     struct streak last;
 
     if (report_table_get(REPORT_UNKNOWN, address_key(&place), now_ms, sizeof last, &last) &&
-        (last.reason == SENDERS_PROBE
+        (last.reason == DELIVERIES_PROBE
              ? last.credential == credential_key(sender->key)
-             : is_basic && last.reason == SENDERS_LOGIN && last.credential == 0))
+             : is_basic && last.reason == DELIVERIES_LOGIN && last.credential == 0))
         report_table_remove(REPORT_UNKNOWN, last.key);
 }
 
-void senders_take_over(const struct senders_peer *sender, uint64_t now_ms)
+void deliveries_take_over(const struct deliveries_peer *sender, uint64_t now_ms)
 {
     const struct access_client *client = client_of(sender);
     struct streak takeover = {.last_ms = now_ms, .place = place_of(sender)};
@@ -373,13 +413,13 @@ void senders_take_over(const struct senders_peer *sender, uint64_t now_ms)
 
 /* ---- Inferring the sender ------------------------------------------------------------------ */
 
-static bool is_overdue(const struct senders_history *history, uint64_t now_ms)
+static bool is_overdue(const struct deliveries_history *history, uint64_t now_ms)
 {
     return now_ms > history->delivered_ms + history->interval_ms * UINT64_C(3) / 2 + NOTE_MS;
 }
 
 /* Whether a sender was delivering regularly until the refusals began. */
-static bool was_active(const struct senders_history *history, const struct streak *streak)
+static bool was_active(const struct deliveries_history *history, const struct streak *streak)
 {
     return history->count >= REGULAR_COUNT && history->delivered_ms < streak->first_ms &&
            streak->first_ms - history->delivered_ms <= history->interval_ms * UINT64_C(3) + SOON_MS;
@@ -393,6 +433,7 @@ static bool has_ceased(const struct streak *streak, uint64_t now_ms)
 static void append(void *array, uint64_t key, const void *record, size_t size)
 {
     (void)key;
+    DCHECK(size == sizeof(struct streak) && is_valid_streak(record));
     bytes_put(array, record, size);
 }
 
@@ -421,8 +462,8 @@ static bool may_be_of(const struct streak *attempts, const struct place *place)
     const struct place *from = &attempts->place;
 
     return IN6_ARE_ADDR_EQUAL(&from->address, &place->address) &&
-           from->protocol == (attempts->reason == SENDERS_HANDSHAKE ? port_of(place->protocol)
-                                                                    : place->protocol) &&
+           from->protocol == (attempts->reason == DELIVERIES_HANDSHAKE ? port_of(place->protocol)
+                                                                       : place->protocol) &&
            (from->device[0] == '\0' || strcmp(from->device, place->device) == 0);
 }
 
@@ -431,7 +472,7 @@ static void infer_stop(void *ctx, uint64_t key, const void *record, size_t size)
     struct inference *inference = ctx;
     const struct known *known = record;
 
-    (void)size;
+    DCHECK(size == sizeof *known && !is_alias(key));
     if (!is_overdue(&known->history, inference->now_ms))
         return;
     EACH_STREAK (attempts, inference->attempts) {
@@ -450,7 +491,7 @@ static void infer_stop(void *ctx, uint64_t key, const void *record, size_t size)
 /* The sender may have delivered only to other nodes, which can name the newest at an address. */
 static void infer_stop_elsewhere(struct inference *inference, const struct streak *attempts)
 {
-    struct senders_history there = want(address_key(&attempts->place), inference->now_ms);
+    struct deliveries_history there = want(address_key(&attempts->place), inference->now_ms);
     struct known known = {.place = attempts->place};
 
     for (int i = 0; there.count > 0 && i < PORT_FLOWS_PROTOCOLS; i++) {
@@ -471,6 +512,7 @@ static void put_inferred(void *ctx, void *record)
     const struct streak *stop = *(const struct streak **)ctx;
     struct streak *streak = record;
 
+    DCHECK(stop->attempt != 0);
     if (streak->count == 0 || streak->attempt != 0 || streak->last_ms < stop->first_ms)
         *streak = *stop;
 }
@@ -496,8 +538,8 @@ static void infer_stops(uint64_t now_ms)
 /* A sender that comes back with another client, identifier or address is a new one. */
 static bool has_successor(const struct streak *streak, uint64_t now_ms)
 {
-    struct senders_history there = want(address_key(&streak->place), now_ms);
-    struct senders_history alike = want(client_key(&streak->place, streak->client), now_ms);
+    struct deliveries_history there = want(address_key(&streak->place), now_ms);
+    struct deliveries_history alike = want(client_key(&streak->place, streak->client), now_ms);
 
     if (there.delivered_ms > streak->last_ms && strcmp(there.client, streak->client) == 0)
         return true;
@@ -508,11 +550,11 @@ static bool has_successor(const struct streak *streak, uint64_t now_ms)
 /* A device may give up when its token is refused, so only that counts without further attempts. */
 static bool has_stopped(const struct streak *streak, uint64_t now_ms)
 {
-    struct senders_history history = {0};
+    struct deliveries_history history = {0};
     bool is_repeated = streak->last_ms >= streak->first_ms + REPEATED_MS;
-    bool is_login = streak->reason == SENDERS_LOGIN && streak->attempt == 0;
+    bool is_login = streak->reason == DELIVERIES_LOGIN && streak->attempt == 0;
 
-    (void)senders_find(streak->key, now_ms, &history);
+    (void)deliveries_find(streak->key, now_ms, &history);
     if (history.delivered_ms >= streak->first_ms && streak->attempt != 0) {
         report_table_remove(REPORT_UNKNOWN_ATTEMPT, streak->attempt);
         report_table_remove(REPORT_UNKNOWN, address_key(&streak->place));
@@ -533,15 +575,15 @@ static bool has_stopped(const struct streak *streak, uint64_t now_ms)
 static bool is_unknown_shown(const struct streak *streak, uint64_t now_ms)
 {
     enum port_flows_protocol port = port_of(streak->place.protocol);
-    struct senders_history history;
+    struct deliveries_history history;
 
-    if (streak->reason == SENDERS_LOGIN && streak->credential != 0 &&
-        senders_find(streak->credential, now_ms, &history))
+    if (streak->reason == DELIVERIES_LOGIN && streak->credential != 0 &&
+        deliveries_find(streak->credential, now_ms, &history))
         return false; /* Another node has known it. */
-    if (senders_find(streak->key, now_ms, &history) && history.delivered_ms > streak->last_ms)
+    if (deliveries_find(streak->key, now_ms, &history) && history.delivered_ms > streak->last_ms)
         return false; /* It has been corrected. */
     return (streak->count >= REGULAR_COUNT && streak->last_ms >= streak->first_ms + NOTE_MS) ||
-           (streak->reason != SENDERS_HANDSHAKE && streak->reason != SENDERS_PROBE &&
+           (streak->reason != DELIVERIES_HANDSHAKE && streak->reason != DELIVERIES_PROBE &&
             (port == PORT_FLOWS_HTTP || port == PORT_FLOWS_MQTT));
 }
 
@@ -564,6 +606,8 @@ static bool describe(enum report_kind kind, const struct streak *streak, uint64_
     const struct place *place = &streak->place;
     char address[INET6_ADDRSTRLEN];
 
+    /* An unknown sender must never fail the status. */
+    DCHECK(is_alias(streak->key) == (kind == REPORT_UNKNOWN));
     (void)networks_format(&place->address, address);
     flow_init(flow, FLOW_PORT, "",
               port_flows_name(kind == REPORT_UNKNOWN ? port_of(place->protocol) : place->protocol));
@@ -602,7 +646,7 @@ static bool describe(enum report_kind kind, const struct streak *streak, uint64_
     return has_stopped(streak, now_ms);
 }
 
-void senders_each(uint64_t now_ms, flow_fn take, void *ctx)
+void deliveries_each(uint64_t now_ms, flow_fn take, void *ctx)
 {
     static const enum report_kind kinds[] = {REPORT_SENDER_REFUSED, REPORT_SENDER_DEFERRED,
                                              REPORT_CLONE, REPORT_UNKNOWN};

@@ -1,6 +1,6 @@
 /*
- * status_senders.h - how nodes tell each other of senders (node/worker/senders.h), in two members
- * of their reports (status_tasks.h). Older releases ignore them.
+ * status_deliveries.h - how nodes tell each other of senders (node/deliveries/deliveries.h), in two
+ * members of their reports (status_tasks.h). Older releases ignore them.
  *
  *     "wanted": [KEY, ...]
  *     "senders": [{"key": KEY, "age_ms": 900, "interval_ms": 5000, "count": 3, "client": "c"}]
@@ -10,15 +10,15 @@
  *
  * Thread   Any.
  */
-#ifndef NODE_API_STATUS_STATUS_SENDERS_H
-#define NODE_API_STATUS_STATUS_SENDERS_H
+#ifndef NODE_API_STATUS_STATUS_DELIVERIES_H
+#define NODE_API_STATUS_STATUS_DELIVERIES_H
 
 #include <jansson.h>
 #include <stdint.h>
 
 /** Add both members to this node's report. */
-void status_senders_put(json_t *report, uint64_t now_ms);
+void status_deliveries_put(json_t *report, uint64_t now_ms);
 /** Take them out of a node's report. */
-void status_senders_take(json_t *report, uint64_t now_ms);
+void status_deliveries_take(json_t *report, uint64_t now_ms);
 
 #endif

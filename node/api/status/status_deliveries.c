@@ -1,10 +1,10 @@
-#include "node/api/status/status_senders.h"
+#include "node/api/status/status_deliveries.h"
 
 #include <stdio.h>
 
 #include "client/common/monitoring/problem.h"
+#include "node/deliveries/deliveries.h"
 #include "node/worker/report_table.h"
-#include "node/worker/senders.h"
 
 enum {
     REQUEST_MS = 2500,
@@ -18,7 +18,7 @@ static void add_key(void *keys, uint64_t key, const void *record, size_t size)
     (void)json_array_append_new(keys, json_integer((json_int_t)key));
 }
 
-void status_senders_put(json_t *report, uint64_t now_ms)
+void status_deliveries_put(json_t *report, uint64_t now_ms)
 {
     json_t *wanted = json_array(), *requested = json_array(), *senders = json_array();
 
@@ -26,9 +26,9 @@ void status_senders_put(json_t *report, uint64_t now_ms)
     (void)report_table_each(REPORT_SENDER_REQUESTED, now_ms, add_key, requested);
     for (size_t at = 0; at < json_array_size(requested); at++) {
         json_int_t key = json_integer_value(json_array_get(requested, at));
-        struct senders_history found;
+        struct deliveries_history found;
 
-        if (senders_find((uint64_t)key, now_ms, &found))
+        if (deliveries_find((uint64_t)key, now_ms, &found))
             (void)json_array_append_new(
                 senders,
                 json_pack(
@@ -42,7 +42,7 @@ void status_senders_put(json_t *report, uint64_t now_ms)
     (void)json_object_set_new(report, "senders", senders);
 }
 
-void status_senders_take(json_t *report, uint64_t now_ms)
+void status_deliveries_take(json_t *report, uint64_t now_ms)
 {
     const json_t *wanted = json_object_get(report, "wanted");
     const json_t *senders = json_object_get(report, "senders");
@@ -56,14 +56,14 @@ void status_senders_take(json_t *report, uint64_t now_ms)
     for (size_t at = 0; at < json_array_size(senders); at++) {
         const json_t *sender = json_array_get(senders, at);
         uint64_t age_ms = ((uint64_t)problem_integer(sender, "age_ms") & INT64_MAX) + TRANSIT_MS;
-        struct senders_history history = {.delivered_ms = now_ms > age_ms ? now_ms - age_ms : 0,
-                                          .interval_ms =
-                                              (uint32_t)problem_integer(sender, "interval_ms"),
-                                          .count = (uint32_t)problem_integer(sender, "count")};
+        struct deliveries_history history = {.delivered_ms = now_ms > age_ms ? now_ms - age_ms : 0,
+                                             .interval_ms =
+                                                 (uint32_t)problem_integer(sender, "interval_ms"),
+                                             .count = (uint32_t)problem_integer(sender, "count")};
 
         (void)snprintf(history.client, sizeof history.client, "%s",
                        problem_string(sender, "client"));
-        senders_learn((uint64_t)problem_integer(sender, "key"), &history, now_ms);
+        deliveries_learn((uint64_t)problem_integer(sender, "key"), &history, now_ms);
     }
     (void)json_object_del(report, "wanted");
     (void)json_object_del(report, "senders");
