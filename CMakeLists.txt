@@ -28,6 +28,7 @@ option(COVERAGE "Count the branches that run, for tests/gate/coverage.py (gcc on
 option(WERROR "Treat warnings as errors" OFF)
 option(LIBRARY_ONLY "Build the client library alone, and need only what it needs" OFF)
 option(GATEWAY "Build the gateway, which needs open62541, libmodbus and libcoap" ON)
+option(REQUIRE_CHARTS "Fail if uPlot is missing, instead of building a web UI without charts" OFF)
 
 # With relative paths, all clones share the cache. -D CMAKE_C_COMPILER_LAUNCHER= turns it off.
 find_program(CCACHE ccache)
@@ -80,6 +81,12 @@ if(CMAKE_BUILD_TYPE STREQUAL RelWithDebInfo)
         add_compile_options(-U_FORTIFY_SOURCE -D_FORTIFY_SOURCE=2 -fstack-protector-strong)
         add_link_options(-Wl,-z,now)
     endif()
+endif()
+
+# tests/support/install_deps.sh puts what the distribution lacks into this folder.
+set(DEPS_DIR ${PROJECT_SOURCE_DIR}/build/deps)
+if(NOT CMAKE_CROSSCOMPILING)
+    list(APPEND CMAKE_PREFIX_PATH ${DEPS_DIR})
 endif()
 
 find_package(Threads REQUIRED)

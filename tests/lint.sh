@@ -75,7 +75,8 @@ mypy)
 ansible-lint) cd ansible && ansible-lint --offline --nocolor --profile production ;;
 clang-tidy | clang-tidy-all)
     warnings=$(sed -n '/^target_compile_options(warnings/,/)/p' CMakeLists.txt | grep -oE ' -W[a-z0-9=-]+')
-    includes="$(pkg-config --cflags python3 | sed 's/-I/-isystem /g') -isystem $(pg_config --includedir-server)"
+    includes="$(pkg-config --cflags python3 | sed 's/-I/-isystem /g') -isystem $(pg_config --includedir-server)
+        -isystem build/deps/include"
     status=0
     if [ $# = 0 ]; then
         if [ "$linter" = clang-tidy ]; then set -- $(changed_c); else set -- $(all_c); fi

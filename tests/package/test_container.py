@@ -14,7 +14,7 @@ import yaml
 from harness import ROOT, TIMEOUT, cannot_run, must, output_of, run, wait_until
 from harness.machines import token_in
 
-UPLOT = "/usr/local/share/javascript/uplot"
+UPLOT = "build/deps/share/uplot"
 NETWORK = f"millrace-{os.getpid()}"
 STRICT = ["--user", "1234:1234", "--read-only", "--read-only-tmpfs=false", "--cap-drop", "ALL"]
 
@@ -41,7 +41,7 @@ class Podman:
         server = output_of("apt-get", "indextargets", "--format", "$(REPO_URI)", "Label: Debian").split()[0]
         # The image lacks this machine's configuration of npm, so it gets the package that was downloaded with it.
         output_of("mmdebstrap", "--variant=minbase", "--dpkgopt=force-unsafe-io",
-                  f'--customize-hook=mkdir -p "$1{UPLOT}" && cp -a {UPLOT}/. "$1{UPLOT}"',
+                  f'--customize-hook=mkdir -p "$1/src/{UPLOT}" && cp -a "{ROOT}/{UPLOT}/." "$1/src/{UPLOT}"',
                   "trixie", folder / "base.tar", f"deb {server} trixie main")
         self("import", "--change", "ENV PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin", folder / "base.tar",
              "docker.io/library/debian:13-slim")
@@ -218,4 +218,4 @@ def test_dependencies_install_on_a_system_that_claims_to_be_ubuntu(podman):
         cmake --preset dev -DBUILD_TESTING=OFF
         dpkg --status node-llhttp
         grep RAFT_STATIC: build/dev/CMakeCache.txt""", timeout=3600)
-    assert said.endswith("=/usr/local/lib/libraft.a\n")
+    assert said.endswith("=/src/build/deps/lib/libraft.a\n")

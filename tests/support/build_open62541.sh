@@ -6,26 +6,21 @@ folder=$1
 shift
 
 # The newest release that Debian has. It is only in the unstable suite, whose pool drops it when a
-# newer one arrives. Then that of Debian 13 is used, which lacks security fixes; see SECURITY.md.
-releases="1.4.18:fe4db1e13bb32c1030761efbdd5f917e616ae7b8c511787866ae846128c045ba
-    1.4.11.1:2979c0f09b766fd6470bdf06c8500c90ed51327aae1c22af132641a44178b722"
+# newer one arrives. An older release is no substitute, since it lacks security fixes.
+version=1.4.18
 
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
-for release in $releases ""; do
-    if [ -z "$release" ]; then
-        echo "cannot download open62541; docs/internals/building.md says how to build it" >&2
-        exit 1
-    fi
-    version=${release%:*}
-    ! "$(dirname "$0")/unpack_source.sh" open62541 "$version" "${release#*:}" "$work" || break
-    echo "warning: the mirror lacks open62541 $version; SECURITY.md says what older releases lack" >&2
-done
+if ! "$(dirname "$0")/unpack_source.sh" open62541 $version \
+    fe4db1e13bb32c1030761efbdd5f917e616ae7b8c511787866ae846128c045ba "$work"; then
+    echo "cannot download open62541 $version; docs/internals/building.md says how to build it" >&2
+    exit 1
+fi
 
 # What neither the gateway nor the test server uses is left out. The build type MinSizeRel would
 # turn off the stack protector. The folder's name is random, and must not get into the packages.
 cmake -G Ninja -S "$work" -B "$work/build" --log-level=WARNING \
-    -D OPEN62541_VERSION="v$(echo "$version" | cut -d. -f1-3)" \
+    -D OPEN62541_VERSION=v$version \
     -D CMAKE_BUILD_TYPE=Release -D CMAKE_INTERPROCEDURAL_OPTIMIZATION=OFF \
     -D CMAKE_C_FLAGS_RELEASE="-O2 -DNDEBUG -ffile-prefix-map=$work=." \
     -D CMAKE_POSITION_INDEPENDENT_CODE=ON -D CMAKE_INSTALL_LIBDIR=lib \

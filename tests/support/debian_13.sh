@@ -38,8 +38,8 @@ mmdebstrap --variant=minbase --dpkgopt=force-unsafe-io trixie "$tree" "deb $serv
 mkdir "$tree/src"
 tar -c --exclude=./build --exclude=./.git . | tar -x -C "$tree/src"
 # The tree lacks this machine's configuration of npm, so it gets the package that was downloaded with it.
-mkdir -p "$tree/usr/local/share/javascript"
-cp -a /usr/local/share/javascript/uplot "$tree/usr/local/share/javascript/"
+# The README's commands have to work without it.
+if [ "$1" != readme ]; then install -D -m 644 -t "$tree/src/build/deps/share/uplot" build/deps/share/uplot/*; fi
 
 # The mounts and all processes end with the namespaces.
 # shellcheck disable=SC2016  # The inner shell expands them.

@@ -1,6 +1,7 @@
 #!/bin/sh
 # Installs what building and testing needs, on Debian 12, Ubuntu 24.04 and later. Does nothing if all
 # of it is there. Packages come from the machine's own apt sources, which this script never changes.
+# Everything else goes into build/. On a system without apt, it only says what is needed.
 #
 #   install_deps.sh [PURPOSE...]      what the programs need, and more for each purpose;
 #                                     default: package test lint inspect
@@ -14,6 +15,10 @@ if [ "${1:-}" = --log ]; then
 fi
 
 [ $# != 0 ] || set -- package test lint inspect
+
+root=$(realpath "$(dirname "$0")/../..")
+deps=$root/build/deps # CMakeLists.txt looks there first.
+export PKG_CONFIG_PATH="$deps/lib/pkgconfig${PKG_CONFIG_PATH:+:$PKG_CONFIG_PATH}"
 
 # Older releases lack the CMake and the libcurl that the build needs. Derived distributions number their
 # releases in their own ways, so the C library serves as the measure: Debian 12 has 2.36.
@@ -47,7 +52,7 @@ if $gateway; then packages="$packages libmodbus-dev libcoap3-dev"; fi
 
 # Debian has no control plane and no Helm. They come from conda-forge, into build/kubernetes.
 install_kubernetes() {
-    folder=$(realpath "$(dirname "$0")/../..")/build/kubernetes
+    folder=$root/build/kubernetes
     if [ ! -x "$folder/bin/helm" ] && command -v micromamba >/dev/null; then
         micromamba create -q -y -p "$folder" -c conda-forge \
             kubernetes-server=1.34 kubernetes-client=1.34 kubernetes-helm=4 etcd coredns
@@ -57,7 +62,7 @@ install_kubernetes() {
 # The OPC UA server that the gateway is tested against goes into build/node-opcua. None of the
 # packages' scripts is executed.
 install_node_opcua() {
-    folder=$(realpath "$(dirname "$0")/../..")/build/node-opcua version=2.182.2
+    folder=$root/build/node-opcua version=2.182.2
     grep -qsF "\"version\": \"$version\"" "$folder/node_modules/node-opcua/package.json" ||
         npm install --ignore-scripts --no-audit --no-fund --loglevel error --save-exact \
             --prefix "$folder" "node-opcua@$version"
@@ -65,7 +70,7 @@ install_node_opcua() {
 
 # Neither does Debian have asyncua, another such server. A Python that has it goes into build/asyncua.
 install_asyncua() {
-    folder=$(realpath "$(dirname "$0")/../..")/build/asyncua
+    folder=$root/build/asyncua
     if [ ! -x "$folder/bin/uaserver" ] && command -v micromamba >/dev/null; then
         micromamba create -q -y --no-pyc -p "$folder" -c conda-forge asyncua=2.1
     fi
@@ -73,7 +78,7 @@ install_asyncua() {
 
 # Debian 12 has no ntfy. It comes from conda-forge, into build/ntfy, where micromamba is available.
 install_ntfy() {
-    folder=$(realpath "$(dirname "$0")/../..")/build/ntfy
+    folder=$root/build/ntfy
     if [ ! -x "$folder/bin/ntfy" ] && command -v micromamba >/dev/null; then
         micromamba create -q -y -p "$folder" -c conda-forge ntfy
     fi
@@ -81,7 +86,7 @@ install_ntfy() {
 
 # The playbooks also run with the Ansible of Debian 13. It goes into build/ansible, where micromamba is available.
 install_ansible() {
-    folder=$(realpath "$(dirname "$0")/../..")/build/ansible
+    folder=$root/build/ansible
     if [ ! -x "$folder/bin/ansible-playbook" ] && command -v micromamba >/dev/null; then
         micromamba create -q -y -p "$folder" -c conda-forge ansible=12 ansible-core=2.19 python=3.13
     fi
@@ -89,7 +94,7 @@ install_ansible() {
 
 # Superset goes into build/superset. It does not start with the latest releases of three of its dependencies.
 install_superset() {
-    folder=$(realpath "$(dirname "$0")/../..")/build/superset
+    folder=$root/build/superset
     if [ ! -x "$folder/bin/superset" ] && command -v micromamba >/dev/null; then
         micromamba create -q -y --no-pyc -p "$folder" -c conda-forge superset=4.1.2 psycopg2 \
             'flask-limiter<3.13' 'marshmallow<4' 'setuptools<81'
@@ -98,7 +103,6 @@ install_superset() {
 
 # Debian 12 has no pyarrow either. A Python that has it goes into build/arrow.
 install_arrow() {
-    root=$(realpath "$(dirname "$0")/../..")
     list=$root/tests/python/arrow_packages.txt folder=$root/build/arrow
     if ! cmp -s "$list" "$folder/installed.txt" && command -v micromamba >/dev/null; then
         rm -rf "$folder"
@@ -109,7 +113,7 @@ install_arrow() {
 
 # Spark reads the export to Parquet. It goes into build/spark, with its Java.
 install_spark() {
-    folder=$(realpath "$(dirname "$0")/../..")/build/spark
+    folder=$root/build/spark
     if [ ! -x "$folder/bin/pyspark" ] && command -v micromamba >/dev/null; then
         micromamba create -q -y --no-pyc -p "$folder" -c conda-forge pyspark=4.1 openjdk=17
     fi
@@ -191,19 +195,23 @@ raft_version=0.22.1
 # uPlot, which the web UI embeds, is an npm package; Debian and Ubuntu do not have it.
 uplot_version=1.6.32
 uplot_sha256=4b8a8191e425658e3ea8c8c1314b0fc679c861ee3a1af2b20c7b16ba50b5133d
-uplot_folder=/usr/local/share/javascript/uplot
+uplot_folder=$deps/share/uplot
+
+# Debian's npm brings 350 packages. It is installed only for what is shipped, and for the tests of charts.
+case " $* " in
+*" package "* | *" browser "*) needs_uplot=true ;;
+*) needs_uplot=false ;;
+esac
 
 missing_of() {
     installed=$(dpkg-query -W -f '${db:Status-Status} ${Package}\n' | sed -n 's/^installed //p')
     printf '%s\n' "$@" | grep -vxF "$installed" || true
 }
 
-# The sanitizers' and libFuzzer's runtime has clang's version in its name.
+# The sanitizers' and libFuzzer's runtime has the version of the installed clang in its name.
 clang_runtime() {
     case $packages in *" clang "*) ;; *) return ;; esac
-    depends=$(dpkg-query -W -f '${Depends}' clang 2>/dev/null ||
-        apt-cache show --no-all-versions clang 2>/dev/null)
-    version=$(printf '%s\n' "$depends" | sed -n 's/.*clang-\([0-9][0-9]*\).*/\1/p' | head -n 1)
+    version=$(dpkg-query -W -f '${Depends}' clang 2>/dev/null | sed -n 's/^clang-\([0-9][0-9]*\).*/\1/p')
     [ -z "$version" ] || echo "libclang-rt-$version-dev"
 }
 
@@ -220,78 +228,119 @@ uplot_is_there() {
     ! $node || grep -qsF "(v$uplot_version)" "$uplot_folder/uPlot.iife.min.js"
 }
 
-if ! command -v dpkg-query >/dev/null; then
-    echo "install_deps.sh supports only Debian and Ubuntu; needed are: $packages libraft $raft_version open62541 1.4 uPlot $uplot_version" >&2
-    exit 1
+# The archive comes from the registry that npm is configured for, and must have the pinned checksum.
+# Nothing in it is executed. Without it, the programs still build, and only the charts are missing.
+install_uplot() (
+    ! uplot_is_there || exit 0
+    work=$(mktemp -d)
+    trap 'rm -rf "$work"' EXIT
+    cd "$work"
+    if ! command -v npm >/dev/null; then
+        reason="npm is not installed"
+    elif ! npm pack --ignore-scripts --no-update-notifier --loglevel error --cache "$work/cache" \
+        --fetch-retries 1 --fetch-retry-mintimeout 1000 --fetch-timeout 20000 "uplot@$uplot_version" >/dev/null; then
+        reason="npm cannot download it"
+    else
+        echo "$uplot_sha256  uplot-$uplot_version.tgz" | sha256sum --check --quiet
+        tar -xf "uplot-$uplot_version.tgz"
+        install -D -m 644 -t "$uplot_folder" package/LICENSE package/dist/uPlot.min.css \
+            package/dist/uPlot.iife.min.js
+        exit 0
+    fi
+    if $needs_uplot; then
+        echo "The chart library uPlot is needed, but $reason. See docs/internals/building.md." >&2
+        exit 1
+    fi
+    echo "warning: the web UI will have no charts, since they need uPlot and $reason." >&2
+)
+
+if ! command -v dpkg-query >/dev/null || ! command -v apt-get >/dev/null; then
+    if $node; then
+        echo "warning: this system has no apt, so no package is installed. CMake will name what is missing;" \
+            "docs/internals/building.md lists the dependencies." >&2
+    fi
+    install_uplot
+    exit 0
 fi
+
+if $needs_uplot && ! uplot_is_there && ! command -v npm >/dev/null; then packages="$packages npm"; fi
 # shellcheck disable=SC2046,SC2086  # Lists of words.
-if [ -z "$(missing_of $packages $(clang_runtime))" ] && raft_is_there && open62541_is_there &&
-    uplot_is_there; then
+if [ -z "$(missing_of $packages $(clang_runtime))" ] && raft_is_there && open62541_is_there; then
+    install_uplot
     exit 0
 fi
 
 if [ -n "$log" ]; then
-    echo "Installing missing packages; the package manager's output is in $log."
+    echo "Installing missing dependencies; the output is in $log."
     mkdir -p "$(dirname "$log")"
-    "$0" "$@" >"$log" 2>&1 && exit 0
-    tail -n 20 "$log" >&2
-    echo "Installing the packages failed. The full output is in $log." >&2
-    exit 1
+    if ! "$0" "$@" >"$log" 2>&1; then
+        tail -n 20 "$log" >&2
+        echo "Installing the dependencies failed. The full output is in $log." >&2
+        exit 1
+    fi
+    grep '^warning: the web UI' "$log" >&2 || true
+    exit 0
 fi
 
-as_root=
-if [ "$(id -u)" != 0 ]; then
-    as_root=sudo
-    command -v sudo >/dev/null || { echo "run this as root: packages are missing" >&2; exit 1; }
-fi
 apt() {
+    as_root=
+    if [ "$(id -u)" != 0 ]; then
+        as_root=sudo
+        command -v sudo >/dev/null || { echo "run this as root: packages are missing" >&2; exit 1; }
+    fi
     $as_root env DEBIAN_FRONTEND=noninteractive apt-get -q -y -o DPkg::Lock::Timeout=300 "$@"
 }
 
-# Builds a static library with one of the scripts build_NAME.sh, without root, and installs it in /usr/local.
-build_library() (
-    work=$(mktemp -d)
-    trap 'rm -rf "$work"' EXIT
-    umask 022
-    "$(dirname "$0")/build_$1.sh" "$work"
-    $as_root cp -R "$work/include" "$work/lib" /usr/local
-)
+is_updated=false
+update_once() {
+    $is_updated || apt update
+    is_updated=true
+}
+
+# Needs root only if one of the packages is missing.
+install_packages() {
+    [ -n "$(missing_of "$@")" ] || return 0
+    update_once
+    # shellcheck disable=SC2046  # A list of words.
+    apt install --no-install-recommends $(missing_of "$@")
+}
+
+# has_candidate PACKAGE PATTERN: whether the distribution has a version that matches.
+has_candidate() {
+    [ -n "$(apt-get indextargets)" ] || update_once
+    LC_ALL=C apt-cache policy "$1" | grep -qE "Candidate: $2"
+}
+
+# Builds a static library with one of the scripts build_NAME.sh. Its pkg-config file is made
+# relative, so that the checkout can move.
+build_library() {
+    "$root/tests/support/build_$1.sh" "$deps"
+    # shellcheck disable=SC2016  # A variable of pkg-config.
+    sed -i 's|/usr/local|${pcfiledir}/../..|' "$deps/lib/pkgconfig/$1.pc"
+}
 
 install_raft() {
-    if LC_ALL=C apt-cache policy libraft-dev | grep -qF "Candidate: $raft_version-"; then
-        apt install --no-install-recommends libraft-dev
+    if has_candidate libraft-dev "$raft_version-"; then
+        install_packages libraft-dev
     else
-        apt install --no-install-recommends autoconf automake libtool make
+        install_packages autoconf automake libtool make
         build_library raft
     fi
 }
 
 install_open62541() {
-    if LC_ALL=C apt-cache policy libopen62541-1.4-dev | grep -qE 'Candidate: 1\.4\.(1[1-9]|[2-9][0-9])'; then
-        apt install --no-install-recommends libopen62541-1.4-dev
+    if has_candidate libopen62541-1.4-dev '1\.4\.(1[1-9]|[2-9][0-9])'; then
+        install_packages libopen62541-1.4-dev
     else
         build_library open62541
     fi
 }
 
-# The archive comes from the registry that npm is configured for, and must have the pinned checksum.
-# Nothing in it is executed.
-install_uplot() (
-    command -v npm >/dev/null || apt install --no-install-recommends npm
-    work=$(mktemp -d)
-    trap 'rm -rf "$work"' EXIT
-    cd "$work"
-    npm pack --ignore-scripts --loglevel error "uplot@$uplot_version"
-    echo "$uplot_sha256  uplot-$uplot_version.tgz" | sha256sum --check --quiet
-    tar -xf "uplot-$uplot_version.tgz"
-    $as_root install -D -m 644 -t "$uplot_folder" package/LICENSE package/dist/uPlot.min.css \
-        package/dist/uPlot.iife.min.js
-)
-
-apt update
-# shellcheck disable=SC2046,SC2086  # Lists of words.
-apt install --no-install-recommends $(missing_of $packages $(clang_runtime))
-if ! uplot_is_there; then install_uplot; fi
+# shellcheck disable=SC2086  # A list of words.
+install_packages $packages
+# shellcheck disable=SC2046  # It may print nothing.
+install_packages $(clang_runtime)
+install_uplot
 if ! open62541_is_there; then install_open62541; fi
 if ! raft_is_there; then install_raft; fi
 raft_is_there || {

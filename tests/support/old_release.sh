@@ -35,8 +35,15 @@ mkdir -p "$old/source"
 git archive "$commit" | tar -x -C "$old/source"
 # With relative paths, the cache also serves other clones. A miss runs no separate preprocessor.
 export CCACHE_BASEDIR="$PWD/$old" CCACHE_DEPEND=1
-# Those releases stop at any warning, and today's compiler may have more than theirs had.
+# Those releases stop at any warning, and today's compiler may have more than theirs had. They
+# expect their dependencies in /usr/local, and do not build without uPlot's files, even empty ones.
+deps=$PWD/build/deps uplot=$PWD/build/deps/share/uplot
+if [ ! -d "$uplot" ]; then
+    uplot=$PWD/$old
+    touch "$uplot/uPlot.iife.min.js" "$uplot/uPlot.min.css"
+fi
 cmake -G Ninja -S "$old/source" -B "$old" -D CMAKE_BUILD_TYPE=Debug -D CMAKE_C_FLAGS_DEBUG=-w \
+    -D CMAKE_PREFIX_PATH="$deps" -D CMAKE_C_STANDARD_INCLUDE_DIRECTORIES="$deps/include" -D UPLOT_DIR="$uplot" \
     -D BUILD_TESTING=OFF -D CMAKE_C_COMPILER_LAUNCHER="$(command -v ccache || true)"
 set -- millraced millrace_cli millrace-loadgen
 if grep -q millrace-gateway "$old/source/CMakeLists.txt"; then set -- "$@" millrace-gateway; fi

@@ -34,8 +34,10 @@ function(hash_of text result)
     set(${result} "'sha256-${base64}='" PARENT_SCOPE)
 endfunction()
 
-file(READ ${UPLOT_DIR}/uPlot.min.css css)
-file(READ ${UPLOT_DIR}/uPlot.iife.min.js js)
+if(UPLOT_DIR) # Without it, each chart says what to install.
+    file(READ ${UPLOT_DIR}/uPlot.min.css css)
+    file(READ ${UPLOT_DIR}/uPlot.iife.min.js js)
+endif()
 append_short(page.html html)
 foreach(sheet page chart dashboard)
     append_short(${sheet}.css css)
