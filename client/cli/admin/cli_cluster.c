@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "client/cli/admin/cli_admin.h"
+#include "storage/text/plural.h"
 
 static const char usage[] =
     "millrace cluster nodes [options]       show the members, their replicas and all moves\n"
@@ -104,9 +105,8 @@ static int wait_for(struct millrace *m, uint32_t level)
         cli_sleep_ms(POLL_MS);
     }
     return cli_error("cluster", CLI_FAILED,
-                     "the site is at feature level %" PRIu32
-                     ", but %zu nodes have not persisted it yet",
-                     level, below);
+                     "the site is at feature level %" PRIu32 ", but %s not persisted it yet", level,
+                     plural_either(below, "node has", "nodes have").text);
 }
 
 static int finalize(struct millrace *m, bool json)

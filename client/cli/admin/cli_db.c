@@ -15,6 +15,7 @@
 #include "client/lib/client_policy.h"
 #include "storage/base/clk.h"
 #include "storage/base/err.h"
+#include "storage/text/plural.h"
 #include "storage/text/quote.h"
 
 static const char usage[] =
@@ -178,9 +179,8 @@ static int print_table(const struct millrace_database *databases, size_t count,
     }
     if (!cli_table_print(&table))
         return cli_error("db", CLI_FAILED, "out of memory for the list");
-    (void)snprintf(note, sizeof note,
-                   "(%" PRIu64 " of the rows are in memory and in the log, not in segments yet)\n",
-                   head_rows);
+    (void)snprintf(note, sizeof note, "(%s in memory and in the log, not in segments yet)\n",
+                   plural_either(head_rows, "of the rows is", "of the rows are").text);
     cli_table_print_lines(head_rows > 0 ? note : "");
     for (size_t i = 0; i < count; i++)
         print_policy(&databases[i]);
@@ -343,8 +343,8 @@ static int64_t tell_stored(struct millrace *m, const struct millrace_database *d
     if (contents != NULL && contents->rows > 0) {
         cli_size_format(contents->bytes, bytes);
         cli_time_format(contents->time_min_ns / NS_PER_S * NS_PER_S, oldest);
-        cli_error("db", 0, "it stores %" PRIu64 " rows, %s on disk, the oldest from %s",
-                  contents->rows, bytes, oldest);
+        cli_error("db", 0, "it stores %s, %s on disk, the oldest from %s",
+                  plural(contents->rows, "row").text, bytes, oldest);
     }
     if (contents != NULL && limit > 0 && contents->bytes > limit) {
         int64_t first_s = contents->time_min_ns / NS_PER_S,

@@ -11,6 +11,7 @@
 #include "client/common/protocol/access_register.h"
 #include "client/lib/client_access.h"
 #include "storage/base/check.h"
+#include "storage/text/plural.h"
 
 #define COMMAND "role"
 
@@ -182,8 +183,8 @@ static int report_registered(const struct enrollment *job)
     uint32_t valid = results[ACCESS_REGISTER_VALID];
 
     if (valid == job->sent)
-        return cli_error(COMMAND, CLI_OK, "registered %u tokens of the file, and %u new ones%s",
-                         valid - job->made, job->made,
+        return cli_error(COMMAND, CLI_OK, "registered %s of the file, and %s%s",
+                         plural(valid - job->made, "token").text, plural(job->made, "new one").text,
                          job->skipped > 0 ? "; the other clients keep their tokens" : "");
     return cli_error(COMMAND, CLI_FAILED,
                      "%u of the %u printed tokens are valid; left out: %u revoked, %u expired, %u "
@@ -211,7 +212,8 @@ static int register_tokens(struct enrollment *job)
                          "only the first %u of the %u printed tokens are known to be valid; to "
                          "start over, enroll the printed file with --existing replace",
                          job->sent, total);
-    return cli_error(COMMAND, CLI_OK, "enrolled %u of %u clients%s", total, job->names.count,
+    return cli_error(COMMAND, CLI_OK, "enrolled %u of %s%s", total,
+                     plural(job->names.count, "client").text,
                      job->skipped > 0 ? "; the others keep their tokens" : "");
 }
 

@@ -18,6 +18,7 @@
 #include "client/cli/common/cli.h"
 #include "client/cli/output/cli_print.h"
 #include "storage/base/clk.h"
+#include "storage/text/plural.h"
 
 static const char usage[] =
     "millrace local up      start a site on localhost and wait until it accepts writes\n"
@@ -525,10 +526,10 @@ static int settle(struct cli_site *site, const struct arguments *arguments)
                (arguments->shards && arguments->shards != site->shards) ||
                (arguments->base_port && arguments->base_port != site->base_port)) {
         return cli_error("local", CLI_FAILED,
-                         "the site in %s has %u nodes, %u shards and base port %u: remove the "
-                         "directory to create a different site",
-                         site->dir, (unsigned)count_members(site), (unsigned)site->shards,
-                         (unsigned)site->base_port);
+                         "the site in %s has %s, %s and base port %u: remove the directory to "
+                         "create a different site",
+                         site->dir, plural(count_members(site), "node").text,
+                         plural(site->shards, "shard").text, (unsigned)site->base_port);
     }
     if (arguments->workers)
         site->workers = (uint32_t)arguments->workers;
@@ -589,8 +590,10 @@ static int up(struct cli_site *site, const struct arguments *arguments)
     if (code != CLI_OK)
         return code;
     if (!arguments->json)
-        printf("%u nodes are up, all %u shards have a leader\n", (unsigned)count_members(site),
-               (unsigned)site->shards);
+        printf("%s up, %s%s a leader\n",
+               plural_either(count_members(site), "node is", "nodes are").text,
+               site->shards == 1 ? "" : "all ",
+               plural_either(site->shards, "shard has", "shards have").text);
     print_status(site, arguments->json);
     fflush(stdout);
     warn_of_mqtt(site);

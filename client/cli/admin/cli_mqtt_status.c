@@ -16,6 +16,7 @@
 #include "client/cli/common/cli.h"
 #include "client/cli/output/cli_table.h"
 #include "storage/base/clk.h"
+#include "storage/text/plural.h"
 
 enum { REJECTIONS_MAX = 32 };
 
@@ -179,10 +180,10 @@ static bool print_nodes(const json_t *sum)
         put_or_dash(&table, node, "port");
         cli_json_cell(&table, node, "connections");
         if (cli_json_integer(node, "subscriptions") > 0)
-            cli_table_note(&table,
-                           "  has granted %" PRId64
-                           " subscriptions, which get no messages: the port is not a broker\n",
-                           cli_json_integer(node, "subscriptions"));
+            cli_table_note(&table, "  has granted %s no messages: the port is not a broker\n",
+                           plural_either((uint64_t)cli_json_integer(node, "subscriptions"),
+                                         "subscription, which gets", "subscriptions, which get")
+                               .text);
         if (cli_json_integer(node, "shared_series") > 0)
             cli_table_note(
                 &table,
@@ -239,8 +240,8 @@ static bool print_brokers(const json_t *brokers)
                            cli_json_integer(broker, "problem_age_s"),
                            cli_json_string(broker, "problem"));
         if (cli_json_integer(broker, "unwanted") > 0)
-            cli_table_note(&table, "  %" PRId64 " messages matched none of its topics\n",
-                           cli_json_integer(broker, "unwanted"));
+            cli_table_note(&table, "  %s matched none of its topics\n",
+                           plural((uint64_t)cli_json_integer(broker, "unwanted"), "message").text);
     }
     return cli_table_print(&table);
 }

@@ -13,6 +13,7 @@
 #include "client/common/payload/payload_history.h"
 #include "client/common/payload/sparkplug.h"
 #include "storage/base/clk.h"
+#include "storage/text/plural.h"
 #include "storage/text/quote.h"
 
 enum {
@@ -140,7 +141,7 @@ static void explain(const struct trial *trial, struct slice topic,
         return;
     }
     if (result->verdict == PAYLOAD_ROWS)
-        (void)fprintf(stderr, ": %u row%s\n", result->row_count, result->row_count > 1 ? "s" : "");
+        (void)fprintf(stderr, ": %s\n", plural(result->row_count, "row").text);
     else
         (void)fputs(result->verdict == PAYLOAD_IGNORED ? ": ignored\n" : ": no values\n", stderr);
     (void)fwrite(bytes_text(&trial->notes).data, 1, trial->notes.size, stderr);

@@ -13,6 +13,7 @@
 #include "client/lib/client.h"
 #include "client/lib/login.h"
 #include "storage/base/clk.h"
+#include "storage/text/plural.h"
 
 #define SOCKET "/run/millrace/admin.sock"
 
@@ -134,11 +135,11 @@ static void print(const json_t *node, bool json)
         json_dumpf(brief, stdout, JSON_INDENT(2));
         putchar('\n');
     } else {
-        printf("%s is %s%s%s; version %s, leads %d of %zu shards, %s\n",
-               cli_json_string(node, "name"), cli_json_string(node, "state"),
-               *cli_json_string(node, "ready_detail") ? ": " : "",
+        printf("%s is %s%s%s; version %s, leads %d of %s, %s\n", cli_json_string(node, "name"),
+               cli_json_string(node, "state"), *cli_json_string(node, "ready_detail") ? ": " : "",
                cli_json_string(node, "ready_detail"), cli_json_string(node, "version"),
-               count_led(node), json_array_size(json_object_get(node, "shards")),
+               count_led(node),
+               plural(json_array_size(json_object_get(node, "shards")), "shard").text,
                json_is_true(json_object_get(node, "caught_up")) ? "has all that others have"
                                                                 : "lacks what others have");
         if (json_is_true(json_object_get(node, "drain_persists")))

@@ -11,6 +11,7 @@
 #include "client/cli/common/cli.h"
 #include "client/cli/common/cli_progress.h"
 #include "client/cli/common/cli_size.h"
+#include "storage/text/plural.h"
 
 static const char usage[] =
     "millrace scrub [options]               verify and repair the files of all nodes now\n"
@@ -93,9 +94,9 @@ static void print_node(int64_t server, bool has_started, const json_t *node)
         return;
     }
     cli_size_format((uint64_t)cli_json_integer(scrub, "bytes"), bytes);
-    printf("node %-5" PRId64 " %6" PRId64 " files %10s; since its start %" PRId64
-           " were damaged, %" PRId64 " mended\n",
-           server, cli_json_integer(scrub, "files"), bytes, cli_json_integer(scrub, "found"),
+    printf("node %-5" PRId64 " %12s %10s; since its start %s damaged, %" PRId64 " mended\n", server,
+           plural((uint64_t)cli_json_integer(scrub, "files"), "file").text, bytes,
+           plural_either((uint64_t)cli_json_integer(scrub, "found"), "was", "were").text,
            cli_json_integer(scrub, "mended"));
     json_array_foreach(damaged, at, file)
     {

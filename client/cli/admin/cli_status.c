@@ -13,6 +13,7 @@
 #include "client/cli/common/cli_time.h"
 #include "client/cli/output/cli_table.h"
 #include "client/common/protocol/level.h"
+#include "storage/text/plural.h"
 
 static const char usage[] =
     "millrace status [options]              show the nodes, shards and problems of a site\n"
@@ -295,7 +296,7 @@ static void print_moves(const json_t *nodes)
 
     if (moves == 0)
         return;
-    snprintf(text, sizeof text, "\n%zu move%s in flight: %s\n", moves, moves == 1 ? "" : "s",
+    snprintf(text, sizeof text, "\n%s in flight: %s\n", plural(moves, "move").text,
              cli_json_string(site, "waits_for"));
     cli_table_print_lines(text);
 }
@@ -341,10 +342,11 @@ static void print_title(const json_t *nodes, size_t away)
         supported = its_supported < supported ? its_supported : supported;
     }
     /* A node of the first release reports neither. */
-    snprintf(title, sizeof title, "cluster %s, %zu nodes, level %" PRId64 "%s\n\n",
+    snprintf(title, sizeof title, "cluster %s, %s, level %" PRId64 "%s\n\n",
              cli_json_shown(first,
                             json_object_get(first, "site_name") != NULL ? "site_name" : "cluster"),
-             json_array_size(nodes) + away, level > LEVEL_FIRST ? level : LEVEL_FIRST,
+             plural(json_array_size(nodes) + away, "node").text,
+             level > LEVEL_FIRST ? level : LEVEL_FIRST,
              away == 0 && supported > level ? " (to end the upgrade: millrace cluster finalize)"
                                             : "");
     cli_table_print_lines(title);

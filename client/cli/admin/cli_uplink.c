@@ -20,6 +20,7 @@
 #include "client/uplink/uplink_record.h"
 #include "client/uplink/uplink_spans.h"
 #include "storage/base/clk.h"
+#include "storage/text/plural.h"
 
 static const char usage[] =
     "millrace uplink invite NAME --into DB         at a center: invite a site; has a --help\n"
@@ -238,9 +239,9 @@ static void print_dropped(const struct command *command)
     {
         if (strcmp(cli_json_string(reader, "kind"), "uplink") != 0)
             continue;
-        (void)snprintf(note, sizeof note,
-                       "uplink %.200s lost about %" PRId64 " unsent rows when %.200s was dropped\n",
-                       cli_json_string(reader, "name"), cli_json_integer(reader, "rows"),
+        (void)snprintf(note, sizeof note, "uplink %.200s lost about %s when %.200s was dropped\n",
+                       cli_json_string(reader, "name"),
+                       plural((uint64_t)cli_json_integer(reader, "rows"), "unsent row").text,
                        cli_json_string(reader, "database"));
         cli_table_print_lines(note);
     }

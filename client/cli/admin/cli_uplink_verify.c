@@ -25,6 +25,7 @@
 #include "client/uplink/uplink_verify.h"
 #include "storage/base/clk.h"
 #include "storage/block/tombstone.h"
+#include "storage/text/plural.h"
 
 static const char usage[] =
     "millrace uplink verify NAME [options]    compare this site with the center of an uplink\n"
@@ -137,8 +138,8 @@ static void print_totals(const struct verification *v)
     const uint64_t *hours = v->totals.hours;
     char cutoff[CLI_TIME_SIZE];
 
-    printf("uplink %s: compared %" PRIu64 " values in %u table%s", v->config.target.name,
-           v->totals.values, v->totals.tables, v->totals.tables == 1 ? "" : "s");
+    printf("uplink %s: compared %s in %s", v->config.target.name,
+           plural(v->totals.values, "value").text, plural(v->totals.tables, "table").text);
     if (v->totals.cutoff_ns > v->verify.from_ns) {
         cli_time_format(v->totals.cutoff_ns, cutoff);
         printf(", from the retention cutoff at %s", cutoff);
@@ -356,9 +357,9 @@ static int confirm(struct verification *v)
     if (center == 0)
         return CLI_OK;
     fprintf(stderr,
-            "This deletes up to %" PRIu64 " values at %s. The gateway then sends the %" PRIu64
+            "This deletes up to %s at %s. The gateway then sends the %" PRIu64
             " that this site has in those hours.\n",
-            center, v->config.target.to, site);
+            plural(center, "value").text, v->config.target.to, site);
     if (tag->name[0] == '\0')
         fputs("The uplink has no tag, so this includes the rows of all other writers.\n", stderr);
     if (!v->yes && (!isatty(STDIN_FILENO) || !isatty(STDERR_FILENO)))
@@ -539,8 +540,9 @@ static int compare(struct verification *v)
         print_totals(v);
     if (v->totals.tables < v->config.table_count && v->verify.from_ns == INT64_MIN &&
         v->verify.to_ns == INT64_MAX)
-        fprintf(stderr, "Neither end has rows in %u of the uplink's %u tables: check `tables`.\n",
-                v->config.table_count - v->totals.tables, v->config.table_count);
+        fprintf(stderr, "Neither end has rows in %u of the uplink's %s: check `tables`.\n",
+                v->config.table_count - v->totals.tables,
+                plural(v->config.table_count, "table").text);
     if (!v->exact && !v->json)
         advise(v);
     update_warning(v);

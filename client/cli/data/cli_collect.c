@@ -12,6 +12,7 @@
 #include "client/cli/data/cli_data.h"
 #include "client/cli/data/cli_proc.h"
 #include "storage/base/clk.h"
+#include "storage/text/plural.h"
 
 static const char usage[] =
     "millrace collect [options]             collect and store system metrics of this machine\n"
@@ -178,8 +179,9 @@ static void collect(struct collector *collector, int64_t every_ns, int64_t durat
         }
         if (progress) {
             millrace_counts(collector->m, &counts);
-            fprintf(stderr, "\r%" PRIu64 " samples, %" PRIu64 " rows stored, %" PRIu64 " waiting ",
-                    collector->samples, counts.rows_acknowledged,
+            fprintf(stderr, "\r%s, %s stored, %" PRIu64 " waiting ",
+                    plural(collector->samples, "sample").text,
+                    plural(counts.rows_acknowledged, "row").text,
                     counts.rows_written - counts.rows_acknowledged - counts.rows_failed);
         }
     }
@@ -202,11 +204,12 @@ static int finish(struct collector *collector, bool json)
                collector->samples, counts.rows_acknowledged, counts.points_acknowledged,
                collector->dropped + counts.rows_failed);
     else
-        fprintf(stderr, "%" PRIu64 " samples: %" PRIu64 " rows (%" PRIu64 " points) stored\n",
-                collector->samples, counts.rows_acknowledged, counts.points_acknowledged);
+        fprintf(stderr, "%s: %s (%s) stored\n", plural(collector->samples, "sample").text,
+                plural(counts.rows_acknowledged, "row").text,
+                plural(counts.points_acknowledged, "point").text);
     if (collector->dropped > 0)
-        code =
-            cli_error("collect", CLI_FAILED, "%" PRIu64 " rows were dropped", collector->dropped);
+        code = cli_error("collect", CLI_FAILED, "%s dropped",
+                         plural_either(collector->dropped, "row was", "rows were").text);
     return code;
 }
 

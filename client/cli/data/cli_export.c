@@ -21,6 +21,7 @@
 #include "storage/base/bytes.h"
 #include "storage/base/clk.h"
 #include "storage/query/query.h"
+#include "storage/text/plural.h"
 
 static const char usage[] =
     "millrace export [options] [FILE|-]     export a database as text that millrace import reads\n"
@@ -289,7 +290,7 @@ static int export_all(struct export *export)
     cli_progress_stop();
     millrace_result_free(tables);
     if (export->progress)
-        fprintf(stderr, "%" PRIu64 " rows, %.1f MB in %.1f s\n", export->rows,
+        fprintf(stderr, "%s, %.1f MB in %.1f s\n", plural(export->rows, "row").text,
                 (double)export->printer.bytes / 1e6,
                 (double)(clk_now_ns() - export->started_ns) / 1e9);
     return code;
@@ -306,16 +307,15 @@ static int name_unsaid(const struct export *export, int code)
         cli_error("export", 0, "note: some text is not UTF-8: import it with --encoding bytes");
     if (code == CLI_OK && markers > 0)
         cli_error("export", 0,
-                  "note: line protocol has no staleness markers, so %" PRIu64
-                  " were skipped; --format jsonl keeps them",
-                  markers);
+                  "note: line protocol has no staleness markers, so %s skipped; --format jsonl "
+                  "keeps them",
+                  plural_either(markers, "was", "were").text);
     if (code != CLI_OK || export->printer.unsaid_rows + values == 0)
         return code;
     return cli_error("export", CLI_FAILED,
-                     "line protocol cannot represent %" PRIu64
-                     " rows (names with control characters) and %" PRIu64
-                     " values (NaN, infinite), which were skipped; use --format jsonl",
-                     export->printer.unsaid_rows, values);
+                     "line protocol cannot represent %s (names with control characters) and %s "
+                     "(NaN, infinite), which were skipped; use --format jsonl",
+                     plural(export->printer.unsaid_rows, "row").text, plural(values, "value").text);
 }
 
 /* ---- Files --------------------------------------------------------------------------------- */

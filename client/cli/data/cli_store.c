@@ -22,6 +22,7 @@
 #include "client/millrace.h"
 #include "storage/base/clk.h"
 #include "storage/text/epoch.h"
+#include "storage/text/plural.h"
 #include "storage/text/quote.h"
 
 /* ---- The destinations of a dump -------------------------------------------------------------- */
@@ -792,12 +793,12 @@ static int name_refusals(struct store_run *run, int code)
 {
     for (size_t i = 0; i < ERR_COUNT; i++) {
         const struct refusal *refusal = &run->refusals[i];
+        const char *failed = refusal->rows == 1 ? "was not stored" : "were not stored";
 
         if (refusal->rows == 0)
             continue;
-        cli_error(run->options->command, 0, "%" PRIu64 " rows %s: %s", refusal->rows,
-                  i == MILLRACE_TIMEOUT ? "may or may not be stored" : "were not stored",
-                  refusal->text);
+        cli_error(run->options->command, 0, "%s %s: %s", plural(refusal->rows, "row").text,
+                  i == MILLRACE_TIMEOUT ? "may or may not be stored" : failed, refusal->text);
         if (code == CLI_OK)
             code = i == MILLRACE_UNAVAILABLE ? CLI_UNREACHABLE : CLI_FAILED;
     }
@@ -838,12 +839,12 @@ static void print_counts(struct store_run *run, const struct millrace_counts *co
         puts("}");
     } else if (options->dry_run) {
         cli_understood_print(stdout, summary, COLUMNS_SHOWN_DRY);
-        printf("%" PRIu64 " rows (%" PRIu64 " points) would be stored; nothing was changed\n", rows,
-               points);
+        printf("%s (%s) would be stored; nothing was changed\n", plural(rows, "row").text,
+               plural(points, "point").text);
     } else {
         cli_understood_print(stderr, summary, COLUMNS_SHOWN);
-        fprintf(stderr, "%" PRIu64 " rows (%" PRIu64 " points) stored in %.1f s, %.0f rows/s%s\n",
-                rows, points, seconds, (double)taken / (seconds > 0 ? seconds : 1),
+        fprintf(stderr, "%s (%s) stored in %.1f s, %.0f rows/s%s\n", plural(rows, "row").text,
+                plural(points, "point").text, seconds, (double)taken / (seconds > 0 ? seconds : 1),
                 taken < run->rows ? "; other rows were NOT stored:" : "");
     }
     (void)fflush(stdout);
@@ -859,20 +860,20 @@ static int finish(struct store_run *run, int code)
     millrace_counts(run->m, &counts);
     cli_progress_stop();
     if (run->notes > NOTES_MAX)
-        cli_error(options->command, 0, "%" PRIu64 " more notes are not shown",
-                  run->notes - NOTES_MAX);
+        cli_error(options->command, 0, "%s not shown",
+                  plural_either(run->notes - NOTES_MAX, "more note is", "more notes are").text);
     print_counts(run, &counts);
     if (run->bad > 0)
-        cli_error(options->command, 0, "%" PRIu64 " invalid lines were skipped%s", run->bad,
+        cli_error(options->command, 0, "skipped %s%s", plural(run->bad, "invalid line").text,
                   run->bad > BAD_NAMED_MAX ? "; the first ones are listed above" : "");
     if (run->lost > 0)
-        cli_error(options->command, 0, "%" PRIu64 " invalid values were skipped%s", run->lost,
+        cli_error(options->command, 0, "skipped %s%s", plural(run->lost, "invalid value").text,
                   run->lost > BAD_NAMED_MAX ? "; the first ones are listed above" : "");
     if (replaced > 0)
         cli_error(options->command, 0,
-                  "%" PRIu64 " rows replaced earlier ones with the same tags and timestamp; if "
-                  "that is intended, add --tags ''",
-                  replaced);
+                  "%s replaced earlier data with the same tags and timestamp; if that is intended, "
+                  "add --tags ''",
+                  plural(replaced, "row").text);
     if (flushed != MILLRACE_OK && counts.rows_failed == 0 && code == CLI_OK)
         code = cli_failed(options->command, run->m, flushed);
     code = name_refusals(run, code);

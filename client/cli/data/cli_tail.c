@@ -18,6 +18,7 @@
 #include "client/cli/output/cli_rows.h"
 #include "client/millrace_changes.h"
 #include "storage/base/clk.h"
+#include "storage/text/plural.h"
 
 static const char usage[] =
     "millrace tail [options]                print rows as they are written\n"
@@ -132,10 +133,10 @@ static void report_new_position(const struct tail *tail)
         cli_error("tail", 0, "position \"%s\" is new, and skips no stored rows", tail->name);
     else if (state->is_new)
         cli_error("tail", 0,
-                  "position \"%s\" is new, and skips about %" PRIu64
-                  " stored values; if it existed before, it was dropped, alone or with its "
+                  "position \"%s\" is new, and skips about %s; if it existed before, it was "
+                  "dropped, alone or with its "
                   "database: to get those values, --drop it and start again with --all",
-                  tail->name, state->skipped_values);
+                  tail->name, plural(state->skipped_values, "stored value").text);
 }
 
 static void report_loss(struct tail *tail)
@@ -216,8 +217,9 @@ static int follow(struct tail *tail)
     while (code == CLI_OK && !last)
         code = step(tail, &last);
     if (code == CLI_OK && tail->skipped)
-        code = cli_error("tail", CLI_FAILED, "%" PRIu64 " rows and %" PRIu64 " values were skipped",
-                         tail->printer.unsaid_rows, tail->printer.unsaid_values);
+        code = cli_error("tail", CLI_FAILED, "%s and %s were skipped",
+                         plural(tail->printer.unsaid_rows, "row").text,
+                         plural(tail->printer.unsaid_values, "value").text);
     millrace_changes_close(tail->feed);
     cli_rows_fini(&tail->parts);
     cli_row_fini(&tail->printer);

@@ -3,6 +3,7 @@
 #include <inttypes.h>
 
 #include "client/cli/output/cli_print.h"
+#include "storage/text/plural.h"
 
 static bool is_used(const struct known_column *column)
 {
@@ -24,7 +25,7 @@ static void print_column(FILE *out, const struct known_column *column, int width
         return;
     fprintf(out, "  %-*s %s", width, name.text, field_type_name(column->shown));
     if (column->values + column->spills > 0)
-        fprintf(out, ", %" PRIu64 " values", column->values);
+        fprintf(out, ", %s", plural(column->values, "value").text);
     if (column->spills > 0)
         fprintf(out, ", and %" PRIu64 " of another type", column->spills);
     fputc('\n', out);
@@ -60,8 +61,8 @@ static void print_columns(FILE *out, const struct known *known, uint32_t columns
         }
     }
     if (count > columns_max)
-        fprintf(out, "  and %" PRIu32 " more columns; --dry-run --json lists all\n",
-                count - columns_max);
+        fprintf(out, "  and %s; --dry-run --json lists all\n",
+                plural(count - columns_max, "more column").text);
 }
 
 void cli_understood_print(FILE *out, const struct intake_summary *summary, uint32_t columns_max)
@@ -86,11 +87,11 @@ void cli_understood_print(FILE *out, const struct intake_summary *summary, uint3
         fprintf(out, "%s\"%s\"%s", i == 0 ? "omitted  " : "", summary->omitted[i].text,
                 i + 1 < summary->omitted_count ? ", " : "\n");
     if (summary->skipped > 0)
-        fprintf(out, "skipped  %" PRIu64 " lines of comments or text\n", summary->skipped);
+        fprintf(out, "skipped  %s of comments or text\n", plural(summary->skipped, "line").text);
     if (summary->rows == 0)
         return;
-    fprintf(out, "rows     %" PRIu64 " read, %" PRIu64 " replaced, %" PRIu64 " duplicates%s\n",
-            summary->rows, summary->replaced, summary->duplicates,
+    fprintf(out, "rows     %" PRIu64 " read, %" PRIu64 " replaced, %s%s\n", summary->rows,
+            summary->replaced, plural(summary->duplicates, "duplicate").text,
             summary->is_partial ? "; only recent rows and a sample of older ones were compared"
                                 : "");
 }

@@ -27,6 +27,7 @@
 #include "storage/disk/dry_disk.h"
 #include "storage/disk/meta_format.h"
 #include "storage/disk/twin.h"
+#include "storage/text/plural.h"
 #include "storage/verify/shard_check.h"
 
 static const char usage[] =
@@ -323,14 +324,15 @@ static void print_summary(bool json)
                shards, all.segments, all.segment_bytes, all.rows, all.points, series,
                fsck.log.records, sink->count == 0 ? "true" : "false");
     } else {
-        printf("%s: %" PRIu32 "%s shards, %" PRIu32 " segments of %" PRIu64 " bytes, %" PRIu64
-               " rows and %" PRIu64 " values, %" PRIu64 " series, %" PRIu64
-               " records in the log: %s\n",
-               fsck.dir, shards, of, all.segments, all.segment_bytes, all.rows, all.points, series,
-               fsck.log.records, sink->count == 0 ? "good" : "damaged");
+        printf("%s: %" PRIu32 "%s shard%s, %s of %" PRIu64 " bytes, %s and %s, %" PRIu64
+               " series, %s in the log: %s\n",
+               fsck.dir, shards, of, shards == 1 && *of == '\0' ? "" : "s",
+               plural(all.segments, "segment").text, all.segment_bytes,
+               plural(all.rows, "row").text, plural(all.points, "value").text, series,
+               plural(fsck.log.records, "record").text, sink->count == 0 ? "good" : "damaged");
     }
     if (!json && sink->count > 0)
-        fprintf(stderr, "%" PRIu64 " faults. %s", sink->count, advice);
+        fprintf(stderr, "%s. %s", plural(sink->count, "fault").text, advice);
 }
 
 static enum err read_and_show(struct file *file, uint64_t offset, void *bytes, size_t size)

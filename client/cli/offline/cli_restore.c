@@ -32,6 +32,7 @@
 #include "replication/restart/restart_report.h"
 #include "storage/base/rand.h"
 #include "storage/base/types.h"
+#include "storage/text/plural.h"
 
 static const char usage[] =
     "millrace restore --id ID --cluster NAME BACKUP DATA_DIR\n"
@@ -390,11 +391,11 @@ static enum err choose_lost(struct restore *restore)
         return err_set(ERR_INVALID, "%s is not a backup of the site of %s", restore->parts[0].dir,
                        own->dir);
     if (restore->part_count > 0 && restore->parts[0].group_count != own->group_count)
-        return err_set(ERR_INVALID,
-                       "%s has %" PRIu32 " shards, but the site has %" PRIu32
-                       ": use a backup from the same side of the split",
-                       restore->parts[0].dir, restore->parts[0].group_count - 1,
-                       own->group_count - 1);
+        return err_set(
+            ERR_INVALID,
+            "%s has %s, but the site has %" PRIu32 ": use a backup from the same side of the split",
+            restore->parts[0].dir, plural(restore->parts[0].group_count - 1, "shard").text,
+            own->group_count - 1);
     site_recovery_init(&restore->recovery, &own->map);
     restore->recovery.restored = true;
     for (uint32_t i = 0; i < restore->shards.count && err == ERR_OK; i++) {

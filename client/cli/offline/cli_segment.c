@@ -14,6 +14,7 @@
 #include "client/cli/output/cli_rows.h"
 #include "storage/base/clk.h"
 #include "storage/disk/dry_disk.h"
+#include "storage/text/plural.h"
 #include "storage/text/zone.h"
 #include "storage/verify/segment_check.h"
 
@@ -78,10 +79,10 @@ static int verify_file(const struct cli_segment_options *options, const char *pa
     else
         err = segment_check(segment, NULL, false, &printer->sink);
     if (segment != NULL && err == ERR_OK && printer->sink.count == before && !options->json)
-        printf("%s: good: segment %" PRIu64 " of shard %" PRIu32 ", %" PRIu64 " rows, %" PRIu64
-               " values, hash %016" PRIx64 "\n",
-               path, segment_info(segment)->number, shard, segment_info(segment)->rows,
-               segment_info(segment)->points, segment_info(segment)->hash);
+        printf("%s: good: segment %" PRIu64 " of shard %" PRIu32 ", %s, %s, hash %016" PRIx64 "\n",
+               path, segment_info(segment)->number, shard,
+               plural(segment_info(segment)->rows, "row").text,
+               plural(segment_info(segment)->points, "value").text, segment_info(segment)->hash);
     segment_unref(segment);
     if (err == ERR_NO_MEMORY)
         return cli_error(options->command, CLI_FAILED, "%s", err_detail());

@@ -13,6 +13,7 @@
 #include "client/cli/common/cli.h"
 #include "client/cli/offline/cli_segment.h"
 #include "storage/segment/segment_cursor.h"
+#include "storage/text/plural.h"
 
 enum {
     NAME_ROOM = 2 * NAME_SIZE_MAX + 2,
@@ -138,9 +139,10 @@ static enum err left_out(struct cat *cat, enum err err, uint32_t rows, struct sl
         return err;
     cli_segment_table_name(&cat->folder, cat->cursor.table->number, name, sizeof name);
     cli_error(cat->options->command, 0,
-              "%s: skipped: %s%.*s%s%" PRIu32 " rows of %s, series %" PRIu32 " to %" PRIu32,
-              err_detail(), field.size > 0 ? "field " : "", (int)field.size, field.data,
-              field.size > 0 ? " of " : "", rows, name, group->series_min, group->series_max);
+              "%s: skipped: %s%.*s%s%s of %s, series %" PRIu32 " to %" PRIu32, err_detail(),
+              field.size > 0 ? "field " : "", (int)field.size, field.data,
+              field.size > 0 ? " of " : "", plural(rows, "row").text, name, group->series_min,
+              group->series_max);
     cat->lost++;
     return ERR_OK;
 }
@@ -354,10 +356,10 @@ static int finish(struct cat *cat, enum err err)
 
     if (has_skipped)
         cli_error(command, 0,
-                  "%s: line protocol cannot represent %" PRIu64
-                  " rows (names with control characters) and %" PRIu64
-                  " values (NaN, infinite), which were skipped; --format jsonl includes the rows",
-                  segment_path(cat->segment), cat->printer.unsaid_rows, cat->printer.unsaid_values);
+                  "%s: line protocol cannot represent %s (names with control characters) and %s "
+                  "(NaN, infinite), which were skipped; --format jsonl includes the rows",
+                  segment_path(cat->segment), plural(cat->printer.unsaid_rows, "row").text,
+                  plural(cat->printer.unsaid_values, "value").text);
     if (err == ERR_CORRUPT)
         return cli_error(command, CLI_FAILED,
                          "%s: %s; use segment salvage to read past the corruption", err_name(err),

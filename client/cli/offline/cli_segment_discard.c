@@ -27,6 +27,7 @@
 #include "client/cli/output/cli_loss.h"
 #include "storage/catalog/database_map.h"
 #include "storage/store_damage.h"
+#include "storage/text/plural.h"
 
 enum { CONNECT_MS = 5000, NODE_LIST_SIZE = SITE_NODES_MAX * (SITE_HOST_MAX + sizeof ",[]:65535") };
 
@@ -268,11 +269,11 @@ static void report_loss(const struct discard *discard)
     cli_time_format(segment->time_min_ns, first);
     cli_time_format(segment->time_max_ns, last);
     cli_error(command, 0,
-              "%" PRIu64 " rows with %" PRIu64 " values of database \"%.*s\" in shard %" PRIu32
+              "%s with %s of database \"%.*s\" in shard %" PRIu32
               " will be lost, from %s to %s; uplinks, subscriptions and continuous queries that "
               "have not read them will not get them",
-              segment->rows, segment->points, (int)database.size, database.data,
-              discard->manifest.shard, first, last);
+              plural(segment->rows, "row").text, plural(segment->points, "value").text,
+              (int)database.size, database.data, discard->manifest.shard, first, last);
     if (follows_overlapping_segment(discard))
         cli_error(command, 0, "values that these rows had overwritten will be visible again");
     database_map_fini(&databases);

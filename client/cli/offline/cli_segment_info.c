@@ -12,6 +12,7 @@
 #include "client/cli/output/cli_print.h"
 #include "storage/segment/segment_cursor.h"
 #include "storage/segment/segment_format.h"
+#include "storage/text/plural.h"
 
 enum { NAME_ROOM = 2 * NAME_SIZE_MAX + 2 };
 
@@ -137,20 +138,20 @@ static void print_text(const struct info *info, const char *path, uint32_t shard
     cli_time_format(own->time_max_ns, to);
     printf("%s: segment %" PRIu64 " of shard %" PRIu32 ", %" PRIu64 " bytes\n"
            "  log %" PRIu64 " to %" PRIu64 ", hash %016" PRIx64 "\n"
-           "  %" PRIu64 " rows, %" PRIu64 " values, %" PRIu64 " series, %.2f bytes a value\n"
+           "  %s, %s, %" PRIu64 " series, %.2f bytes a value\n"
            "  %s to %s\n",
            path, own->number, shard, own->size, own->first_index, own->last_index, own->hash,
-           own->rows, own->points, series,
+           plural(own->rows, "row").text, plural(own->points, "value").text, series,
            own->points > 0 ? (double)own->size / (double)own->points : 0.0, from, to);
     for (uint32_t i = 0; i < info->table_count; i++) {
         const struct table_sum *sum = &info->tables[i];
 
         cli_segment_table_name(&info->folder, sum->table->number, name, sizeof name);
-        printf("\n  %s: %" PRIu64 " rows, %" PRIu64 " series, %" PRIu64 " chunks in %" PRIu64
-               " groups, index %" PRIu64 " bytes\n"
+        printf("\n  %s: %s, %" PRIu64 " series, %s in %s, index %" PRIu64 " bytes\n"
                "    %-24s %-9s %10s %10s %10s %8s\n",
-               name, sum->rows, sum->series, sum->chunks, sum->groups, sum->index, "column", "type",
-               "values", "packed", "bytes", "a value");
+               name, plural(sum->rows, "row").text, sum->series, plural(sum->chunks, "chunk").text,
+               plural(sum->groups, "group").text, sum->index, "column", "type", "values", "packed",
+               "bytes", "a value");
         for (uint32_t at = 0; at < SEGMENT_COLUMNS + sum->table->field_count; at++) {
             struct slice column;
             const char *type = column_name(sum, at, &column);

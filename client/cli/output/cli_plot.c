@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "client/cli/common/cli_time.h"
+#include "storage/text/plural.h"
 
 enum {
     PANELS_MAX = 24, /* More panels than this are of no use on a screen. */
@@ -360,6 +361,6 @@ void cli_plot(FILE *out, const struct millrace_result *result,
     if (drawn == 0)
         fputs("(nothing to draw)\n", out);
     if (left_out > 0)
-        fprintf(out, "\n(%u more panels: choose with %s)\n", left_out,
+        fprintf(out, "\n(%s: choose with %s)\n", plural(left_out, "more panel").text,
                 options->of_statement ? "WHERE or SLIMIT" : "--where, --group-by or --field");
 }

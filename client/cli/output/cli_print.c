@@ -14,6 +14,7 @@
 #include "storage/base/clk.h"
 #include "storage/text/encoding.h"
 #include "storage/text/number_text.h"
+#include "storage/text/plural.h"
 #include "storage/text/zone.h"
 
 /* Wider columns are cut, so that one long string does not push all others off the screen. */
@@ -258,7 +259,7 @@ void cli_print_table_part(FILE *out, const struct millrace_result *result, bool 
     run->begun = true;
     run->rows += rows;
     if (!run->more)
-        fprintf(out, "(%" PRIu64 " row%s)\n", run->rows, run->rows == 1 ? "" : "s");
+        fprintf(out, "(%s)\n", plural(run->rows, "row").text);
 }
 
 /* ---- CSV ----------------------------------------------------------------------------------- */

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #include "storage/text/epoch.h"
+#include "storage/text/plural.h"
 #include "storage/text/quote.h"
 #include "storage/text/quoted_text.h"
 
@@ -795,7 +796,8 @@ static enum err read_series(struct json_row *rows, struct draft *draft)
     if (err == ERR_OK)
         err = count_items(values, &value_count);
     if (err == ERR_OK && time_count != value_count)
-        err = err_set(ERR_INVALID, "it has %zu values and %zu timestamps", value_count, time_count);
+        err = err_set(ERR_INVALID, "it has %s and %s", plural(value_count, "value").text,
+                      plural(time_count, "timestamp").text);
     for (size_t i = 0; i < time_count && err == ERR_OK; i++) {
         struct slice time, value;
 

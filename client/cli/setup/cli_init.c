@@ -20,6 +20,7 @@
 #include "client/common/net/tls_keys.h"
 #include "storage/base/integers.h"
 #include "storage/base/types.h"
+#include "storage/text/plural.h"
 
 #define PACKAGED_URI "spiffe://localhost/site/alone/node/1" /* node/package/first-certs.sh */
 
@@ -224,8 +225,8 @@ static int keep_identity(struct init *init)
     struct member_file *member = &init->setup.member;
 
     if (init->shards != 0 && init->shards != directory->shards)
-        return CLI_MACHINE_FAIL(&setup->machine, "the data has %" PRIu32 " shards; omit --shards",
-                                directory->shards);
+        return CLI_MACHINE_FAIL(&setup->machine, "the data has %s; omit --shards",
+                                plural(directory->shards, "shard").text);
     member->node.id = directory->node;
     member->shards = directory->shards;
     for (size_t i = 0; i < sizeof known / sizeof *known; i++) {
@@ -378,10 +379,10 @@ static int refuse_unless(const struct init *init, bool is_same)
     if (is_same || member->cluster[0] == '\0')
         return CLI_OK;
     return CLI_MACHINE_FAIL(&init->setup.machine,
-                            "this machine is already node %" PRIu64 " of %.63s, with %" PRIu32
-                            " shards. To found a new site, add --set-aside",
+                            "this machine is already node %" PRIu64
+                            " of %.63s, with %s. To found a new site, add --set-aside",
                             member->node.id, member->name[0] ? member->name : member->cluster,
-                            member->shards);
+                            plural(member->shards, "shard").text);
 }
 
 static int verify_name(const void *ctx)

@@ -6,6 +6,7 @@
 #include "client/cli/output/cli_table.h"
 #include "client/cli/site/cli_config.h"
 #include "client/cli/site/cli_site_commands.h"
+#include "storage/text/plural.h"
 
 static const char usage[] =
     "millrace webhook test NAME      send a test alert, and print the response\n"
@@ -64,7 +65,7 @@ static int print_dismissed(struct reader *reader)
 
     if (!reader_done(reader))
         return malformed();
-    printf("dismissed %" PRIu64 " notification%s\n", count, count == 1 ? "" : "s");
+    printf("dismissed %s\n", plural(count, "notification").text);
     return CLI_OK;
 }
 

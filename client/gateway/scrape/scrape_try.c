@@ -6,6 +6,7 @@
 #include "client/gateway/scrape/scrape_http.h"
 #include "storage/base/clk.h"
 #include "storage/text/number_text.h"
+#include "storage/text/plural.h"
 
 enum { POLL_MS = 1000 };
 
@@ -55,9 +56,9 @@ static void on_response(void *ctx, struct scrape_response *response)
     scrape_series_store(&series, trial->job, trial->target, response,
                         (struct scrape_sink){print_sample, NULL}, &outcome);
     scrape_series_fini(&series);
-    printf("# %s: %" PRIu32 " samples, %" PRIu32 " left out%s%s\n", trial->target->address,
-           outcome.stored, outcome.left_out, outcome.problem[0] != '\0' ? "; " : "",
-           outcome.problem);
+    printf("# %s: %s, %" PRIu32 " left out%s%s\n", trial->target->address,
+           plural(outcome.stored, "sample").text, outcome.left_out,
+           outcome.problem[0] != '\0' ? "; " : "", outcome.problem);
     if (outcome.problem[0] != '\0' && trial->problem.code == ERR_OK)
         err_save(&trial->problem,
                  err_set(ERR_IO, "%s: %s", trial->target->address, outcome.problem));

@@ -106,7 +106,7 @@ def test_a_scrub_at_the_admin_socket_reaches_every_node(site):
     site.join()
     last = site.join()
     output = wait_success(lambda: site.nodes[0].run("scrub"))
-    assert len(re.findall(r"^node \d+ +\d+ files", output, re.MULTILINE)) == 3, output
+    assert len(re.findall(r"^node \d+ +\d+ files?\b", output, re.MULTILINE)) == 3, output
     assert last.stop() == 0
     result = site.nodes[0].run("scrub")
     assert result.returncode == 1 and re.search(rf"^node {last.number} +cannot be reached", result.stdout, re.M), result

@@ -126,7 +126,7 @@ def test_a_position_that_went_with_its_database_says_that_it_is_new(site):
     must(site.run("db", "create", "again"))
     must(site.run("write", "-", "--db", "again", data="pump a=2i 2\n"))
     rows, message = run()
-    assert rows == [] and 'position "archive" is new, and skips about 1 stored values' in message
+    assert rows == [] and 'position "archive" is new, and skips about 1 stored value;' in message
     must(site.run("tail", "--db", "again", "--drop", "archive"))
     assert run("--all")[0] == ["pump a=2i 2"]
 

@@ -94,7 +94,7 @@ def test_a_node_with_rows_is_converted_after_asking(machines):
     said = refusal(a.set_up("init", "--name", "plant-7", "--yes"))
     assert "cuts off 127.0.0.1, which wrote over http without a token" in said
     assert "add --yes" in refusal(a.set_up("init", "--name", "plant-7", "--force"))
-    assert "has 1 shards" in refusal(a.set_up("init", "--name", "plant-7", "--shards", 8))
+    assert "has 1 shard;" in refusal(a.set_up("init", "--name", "plant-7", "--shards", 8))
     assert "keys" not in names(a.dir) and names(a.etc) == ["millraced.yaml"]
 
     assert "Node 1 of plant-7 is serving" in a.complete("init", "--name", "plant-7", "--yes", "--force")

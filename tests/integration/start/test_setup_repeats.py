@@ -51,7 +51,7 @@ def test_a_repeat_applies_or_refuses_each_option_and_says_if_nothing_has_changed
 
     assert "another key" in refusal(a.set_up("init", "--site-key", other.dir / "keys/site.key"))
     assert "missing" in refusal(a.set_up("init", "--site-key", a.etc / "missing"))
-    assert "with 1 shards" in refusal(a.set_up("init", "--shards", 2))
+    assert "with 1 shard." in refusal(a.set_up("init", "--shards", 2))
     assert "--db does not apply" in refusal(a.set_up("join", token, "--db", "plant"), 2)
     assert "is canceled" in must(a.set_up("init", "--nodes", 1))
     assert "was canceled" in refusal(machines.add().set_up("join", token))

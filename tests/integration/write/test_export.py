@@ -117,11 +117,11 @@ def test_staleness_markers_do_not_fail_an_export_but_other_nans_do(cluster, tmp_
     store("oven", 274.0)
     store("ALERTS", {"float": "0x7ff0000000000002"})
     result = cluster.run("export", str(tmp_path / "all.lp"))
-    assert result.returncode == 0 and "staleness markers, so 1 were skipped" in result.stderr, result.stderr
+    assert result.returncode == 0 and "staleness markers, so 1 was skipped" in result.stderr, result.stderr
     assert (tmp_path / "all.lp").read_text() == "oven value=274 1769817600000000000\n"
     store("probe", {"float": "nan"})
     result = cluster.run("export")
-    assert result.returncode == 1 and " 1 values (NaN" in result.stderr, result.stderr
+    assert result.returncode == 1 and " 1 value (NaN" in result.stderr, result.stderr
 
 
 def test_bad_lines_are_named_and_the_others_stored(cluster, tmp_path):

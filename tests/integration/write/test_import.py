@@ -223,9 +223,9 @@ def test_a_dry_run_shows_the_tags_and_types_of_the_table_and_changes_nothing(sit
     assert said["stored"] == 0 and said["understood"]["omitted"] == ["spare"]
     assert {column["name"]: column.get("type") for column in said["understood"]["columns"]} == {
         "host": None, "n": "integer", "new": "string", "n_float": "float"}
-    assert "1 rows (4 points) would be" in ok(site, "import", "--db", "absent", "--table", "t", "--dry-run",
-                                              data=text).stdout
-    assert "1 rows (1 points) would be" in ok(site, "import", "--dry-run", data=dump(("absent", "year"))).stdout
+    assert "1 row (4 points) would be" in ok(site, "import", "--db", "absent", "--table", "t", "--dry-run",
+                                             data=text).stdout
+    assert "1 row (1 point) would be" in ok(site, "import", "--dry-run", data=dump(("absent", "year"))).stdout
     assert "absent" not in ok(site, "db", "list").stdout
     ok(site, "write", "--db", "dry", data="t,host=a new=2i,n_float=3i 1\n")
     assert stored(site, "dry") == ["t,host=a n=1i,n_float=3i,new=2i 1"]
@@ -252,7 +252,7 @@ def test_the_summary_has_other_times_and_skipped_lines(site):
 def test_a_value_that_is_lost_fails_the_import_and_one_that_is_kept_does_not(site):
     ok(site, "import", "--db", "cells", "--table", "t", data="time,a\n2026-01-31,1\n2026-02-01,Bad Input\n")
     result = site.run("import", "--db", "cells", "--table", "t", data="time;a;b\n2026-02-02;1,234;5\n")
-    assert result.returncode == 1 and "1 invalid values" in result.stderr, result.stderr
+    assert result.returncode == 1 and "skipped 1 invalid value\n" in result.stderr, result.stderr
     assert [row.rsplit(" ", 1)[0] for row in stored(site, "cells")] == ["t a=1", 't a_string="Bad Input"', "t b=5"]
 
 

@@ -649,7 +649,7 @@ Test(intake, refuses_json_that_is_no_row)
         {{0},
          "{\"metric\":{\"__name__\":\"up\"},\"values\":[1],\"timestamps\":[]}",
          "",
-         "1 values and 0"},
+         "1 value and 0"},
         {{0}, "{\"metric\":{\"__name__\":null},\"values\":[1],\"timestamps\":[1]}", "", "--table"},
         {{0}, "{}", "", "no \"table\""},
         {{0}, "{\"table\":\"t\",\"fields\":{\"a\":1}}", "", "no \"time\""},
@@ -829,7 +829,7 @@ Test(intake, adds_tags_and_omits_columns)
          "t,meter=7 v=2 0\n",
          "=time     column \"time\": zone UTC, since there is no --zone\n"
          "range    2026-01-31T00:00:00Z to 2026-01-31T00:00:00Z\n"
-         "table    t\n  meter  tag\n  v      float, 1 values\nomitted  \"A\", \"v\"\n"
+         "table    t\n  meter  tag\n  v      float, 1 value\nomitted  \"A\", \"v\"\n"
          "rows     1 read, 0 replaced, 0 duplicates\n"},
         {{.table = "t", .omitted = spare, .omitted_count = 1},
          "{\"time\":\"2026-01-31\",\"a\":{\"b\":1},\"v\":2}",
