@@ -13,6 +13,7 @@ A part stands between two comments in its page, and everything outside of them i
 settings and metrics that no node has.
 """
 import collections
+import json
 import os
 import pathlib
 import re
@@ -35,8 +36,8 @@ QUOTED = re.compile(r"`([a-z_]+(?:\.[a-z_]+)?)`")
 # After a dot these are files, not settings.
 FILES = ("c", "h", "py", "sh", "md", "yaml", "yml", "log", "key")
 # These are valid although `millraced --print-config` lacks them: two settings of the gateway, whose section `site` has
-# the name of a node's, and one that can only be stored.
-OTHER_SETTINGS = {"site.buffer", "site.drain", "alertmanager.password"}
+# the name of a node's, and two that can only be stored.
+OTHER_SETTINGS = {"site.buffer", "site.drain", "alertmanager.password", "alertmanager.token"}
 COLUMNS = 120  # Of a page.
 # An option in --help, or the definition of a word such as TIME. Either can continue on further lines.
 ENTRY = re.compile(r"^(?:  -|[A-Z]+  ).*\n(?: {3,}.*\n)*", re.MULTILINE)
@@ -97,17 +98,28 @@ def settings_list(config: str) -> str:
                      for section, items in sections.items())
 
 
+def stored_list(shown: str) -> str:
+    """The settings in the JSON of `millrace config show`, with an item for each section."""
+    sections: dict[str, list[str]] = {}
+    for setting in json.loads(shown)["settings"]:
+        sections.setdefault(setting["path"].partition(".")[0], []).append(f"`{setting['path']}`")
+    return "".join(item(", ".join(paths)) for _, paths in sorted(sections.items()))
+
+
 # ---- Metrics -------------------------------------------------------------------------------------
 
 
-def read_metrics(programs: pathlib.Path) -> str:
-    """/metrics of a node that runs only for that. It has a certificate, or it would not export the metrics of TLS."""
+def read_node(programs: pathlib.Path) -> tuple[str, str]:
+    """/metrics and the stored settings of a node that runs only for that.
+
+    It has a certificate, or it would not export the metrics of TLS.
+    """
     with tempfile.TemporaryDirectory() as folder, Cluster(folder, nodes=1, shards=1, programs=programs) as cluster:
         node, pki = cluster.nodes[0], Pki(f"{folder}/pki")
         pki.node(node.number)
         configure(node, settings(pki, node, "accept"))
         cluster.start()
-        return str(node.get("/metrics")[1])
+        return str(node.get("/metrics")[1]), str(node.run("config", "show", "--json").stdout)
 
 
 def metrics_lists(text: str) -> str:
@@ -203,9 +215,9 @@ def commands_text(programs: pathlib.Path) -> str:
 
 def read_programs(programs: pathlib.Path) -> Reference:
     config = run(programs / "millraced", "--dev", "/var/lib/millrace", "--print-config")
-    metrics = read_metrics(programs)
+    metrics, stored = read_node(programs)
     return Reference(
-        {"settings": settings_list(config), "metrics": metrics_lists(metrics),
+        {"settings": settings_list(config), "stored": stored_list(stored), "metrics": metrics_lists(metrics),
          "alerts": alerts_list(ALERTS.read_text()), "commands": commands_text(programs)},
         {path for path, _ in settings_in(config)},
         set(re.findall(r"^# TYPE (\S+)", metrics, re.MULTILINE)))
