@@ -78,12 +78,16 @@ def test_a_database_with_a_slash_stays_listed_and_outlives_its_namesake(site):
     write(node, "/write?db=c/north", 1)
     run_query(node, "CREATE DATABASE c; CREATE RETENTION POLICY r ON c DURATION 1d")
     assert names(node, "SHOW RETENTION POLICIES ON c") == ["autogen", "north", "r"]
+    # It is listed as a policy because writes and queries that name this policy reach it.
+    write(node, "/write?db=c&rp=north", 3)
+    assert names(node, "SELECT v FROM c.north.m") == names(node, 'SELECT v FROM "c/north"..m')
+    assert (values(site, "c"), values(site, "c/north")) == ([], [1, 3])
     assert [name for name in names(node, "SHOW DATABASES") if name[0] == "c"] == ["c/north", "c"]
     assert "was not created as a retention policy" in run_query(node, "DROP RETENTION POLICY north ON c")["error"]
     assert "c/north" in run_query(node, "DROP DATABASE c")["messages"][0]["text"]
     assert [name for name in names(node, "SHOW DATABASES") if name[0] == "c"] == ["c/north"]
     write(node, "/api/v2/write?bucket=c/north", 2)
-    assert values(site, "c/north") == [1, 2]
+    assert values(site, "c/north") == [1, 2, 3]
 
 
 def test_windows_reach_the_future_if_the_condition_has_any_upper_bound(site):
