@@ -168,5 +168,7 @@ class Browser:
         self.screenshot(name)
         assert self.value("document.documentElement.scrollWidth") <= width, f"{name} is wider than the screen"
         assert self.value("performance.getEntriesByType('resource').every(e => e.name.startsWith(origin))")
-        # Errors of the script and breaches of the policy, but not the refusals of the node.
-        assert not (said := [line for line in self.driver.get_log("browser") if line["source"] != "network"]), said
+        # Errors of the script and breaches of the policy, but not the refusals of the node, or advice on how
+        # the tests read a canvas.
+        assert not (said := [line for line in self.driver.get_log("browser")
+                             if line["source"] != "network" and "willReadFrequently" not in line["message"]]), said

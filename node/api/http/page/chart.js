@@ -1,4 +1,7 @@
-// chart.js - plots lines over time with uPlot, for a mouse, a finger or the keyboard.
+// chart.js - plots lines and states over time with uPlot, for a mouse, a finger or the keyboard.
+//
+// Each entry of the legend is a series of uPlot: {name, axis, curves, isGray}. It is one line with a color, or all gray
+// lines of an axis.
 
 // A mode of uPlot.join(): a gap of one line also covers the times that only other lines have.
 const EXPAND_GAPS = 2;
@@ -14,31 +17,34 @@ let theme;
 const themed = name => (theme ??= {})[name] ??= getComputedStyle(document.body).getPropertyValue(name);
 const colorOf = (at, light = 'var(--line)') => `hsl(${HUES[at] ?? at * 137.5 % 360} 72% ${light})`;
 
-function drawBars({ctx, bbox, series, valToPos}, lines) {
+const shownEntries = (plot, entries) => entries.filter((_, at) => plot.series[at + 1].show);
+
+function drawBars({ctx, bbox, valToPos}, {axis: {scale}, curves: [{line, color}]}) {
   ctx.save();
   ctx.globalAlpha = 0.55;
-  lines.forEach(({bars}, at) => {
-    ctx.fillStyle = colorOf(at, themed('--line'));
-    for (const {time, min, max} of series[at + 1].show ? bars : []) {
-      const x = valToPos(time, 'x', true), top = valToPos(max, 'y', true);
-      if (x >= bbox.left - 1 && x <= bbox.left + bbox.width + 1)
-        ctx.fillRect(x - devicePixelRatio, top, 2 * devicePixelRatio, valToPos(min, 'y', true) - top);
-    }
-  });
+  ctx.fillStyle = colorOf(color, themed('--line'));
+  for (const {time, min, max} of line.bars) {
+    const x = valToPos(time, 'x', true), top = valToPos(max, scale, true);
+    if (x >= bbox.left - 1 && x <= bbox.left + bbox.width + 1)
+      ctx.fillRect(x - devicePixelRatio, top, 2 * devicePixelRatio, valToPos(min, scale, true) - top);
+  }
   ctx.restore();
 }
 
-// A mark is a limit, {value, text}, or a period, {from, to}. Limits that are too close share a label.
+// A mark is a limit, {value, text, scale}, or a period, {from, to}. Limits that are too close share a label. A limit
+// disappears with its axis, when all lines of that are hidden.
 function markElements(plot, marks) {
   const {clientWidth: width} = plot.over, xOf = ms => Math.min(Math.max(plot.valToPos(ms, 'x'), 0), width);
+  const topOf = ({value, scale}) => value == null ? 0 : plot.valToPos(value, scale);
+  const placed = marks.filter(({value, scale}) => value == null || plot.scales[scale].min != null);
   let label, lastTop = -Infinity;
-  return [...marks].sort((a, b) => (b.value ?? 0) - (a.value ?? 0)).map(({value, text, from, to}) => {
-    const element = make('div', {class: value == null ? 'period' : 'limit'});
+  return placed.sort((a, b) => topOf(a) - topOf(b)).map(({value, text, scale, from, to}) => {
+    const element = make('div', {class: value == null ? 'period' : scale == 'right' ? 'limit right' : 'limit'});
     if (value == null) {
       Object.assign(element.style, {left: `${xOf(from)}px`, width: `${xOf(to) - xOf(from)}px`});
       return element;
     }
-    const top = plot.valToPos(value, 'y');
+    const top = topOf({value, scale});
     element.style.top = `${top}px`;
     if (top - lastTop > LIMIT_TEXT_HEIGHT) {
       element.append(label = make('span', {}, text));
@@ -50,12 +56,15 @@ function markElements(plot, marks) {
   });
 }
 
-// The vertical range of the lines that are shown, with their bars and limits. A state that is always false would get
-// 0 to 100.
-function rangeOf(plot, low, high, {lines, marks}) {
-  const limits = marks.filter(({value}) => value != null).map(({value}) => ({min: value, max: value}));
-  for (const {min, max} of [...lines.flatMap(({bars}, at) => plot.series[at + 1].show ? bars : []), ...limits])
-    [low, high] = [Math.min(low ?? min, min), Math.max(high ?? max, max)];
+// The range of an axis covers its lines that are shown, with their bars and limits. A state that is always false would
+// get 0 to 100.
+function rangeOf(plot, low, high, scale, {entries, marks}) {
+  const own = shownEntries(plot, entries).filter(({axis}) => axis.scale == scale);
+  if (!own.length) return [null, null];
+  const limits = marks.filter(mark => mark.value != null && mark.scale == scale);
+  const others = own.flatMap(({curves, isGray}) => isGray || curves[0].line.bars.length ? curves : []);
+  for (const one of [...others, ...limits.map(({value}) => ({low: value, high: value}))])
+    [low, high] = [Math.min(low ?? one.low, one.low), Math.max(high ?? one.high, one.high)];
   if (low === 0 && high === 0) high = 1;
   return low == null ? [null, null] : uPlot.rangeNum(low, high, 0.1, true);
 }
@@ -68,34 +77,6 @@ function endPoints(plot, line, isRoom) {
   return known.filter((_, at) => has(at) && !(has(at - 1) && has(at + 1)));
 }
 
-// Ticks are at round local times. Those of less than an hour ignore a clock change, so a repeated hour has them too.
-function timeTicks(plot, axis, from, to, every) {
-  const first = new Date(wallOf(from)), months = every >= 28 * DAY && Math.round(every / 30.4 / DAY), ticks = [];
-  const tick = at => months ? fromWall(Date.UTC(first.getUTCFullYear(), at * months))
-    : every > HOUR ? fromWall((Math.floor(first / every) + at) * every) : nextStep(from, every) + at * every;
-  for (let at = 0; tick(at) <= to && at < STEPS_MAX; at++) ticks.push(tick(at));
-  return ticks.filter(ms => ms >= from);
-}
-
-// The first tick, and each that begins a day, has the date below its time.
-function timeLabels(plot, ticks, axis, space, every) {
-  const [start, end] = every >= MINUTE ? [11, 16] : every >= SECOND ? [11, 19] : [14, 23];
-  const texts = ticks.map(tick => iso(wallOf(tick))), date = at => texts[at].slice(0, 10);
-  return texts.map((text, at) => every >= DAY ? date(at)
-    : text.slice(start, end) + (at && date(at) == date(at - 1) ? '' : '\n' + date(at)));
-}
-
-function axesOf() {
-  const rule = {stroke: () => themed('--grid'), width: 1};
-  const axis = {stroke: () => themed('--dim'), grid: rule, ticks: {...rule, size: 4},
-    font: '12px system-ui, sans-serif'};
-  return [
-    {...axis, splits: timeTicks, values: timeLabels, space: 76, size: 42},
-    {...axis, values: (plot, ticks) => ticks.map(tick => short(tick, 14)),
-      size: (plot, labels) => 14 + 7.5 * Math.max(3, ...(labels ?? []).map(label => label.length))},
-  ];
-}
-
 // A chart keeps its elements while it gets the same lines, so a refresh disturbs neither the pointer nor the focus.
 // With a span, it covers that, and a selection goes to `zoom`. Without, it zooms into the data that it has.
 // `hidden` has the names of the lines that are switched off. The charts of panels share their cursor.
@@ -106,12 +87,17 @@ class Chart {
     this.legend = make('div', {class: 'legend'});
     this.overlay = make('div', {class: 'marks'});
     this.tooltip = make('div', {class: 'tooltip', hidden: ''});
+    this.lanes = new Lanes();
     this.box = make('figure', {class: 'chart', tabindex: 0, 'aria-label': `${label}. Arrow keys move the cursor.`,
-      onkeydown: event => this.handleKey(event), onblur: () => this.moveCursor(-10)}, this.area, this.legend);
+      onkeydown: event => this.handleKey(event), onblur: () => this.moveCursor(-10)},
+    this.area, this.lanes.legend, this.legend);
     this.observer = new ResizeObserver(([{contentRect: {width, height}}]) => {
       this.size = width ? {width: Math.floor(width), height: Math.floor(height)} : this.size;
       this.plot?.setSize(this.size);
     });
+    // uPlot keeps its cursor within the plotting area, so it does not know over which lane the pointer is.
+    this.area.addEventListener('mousemove', ({clientY}) =>
+      this.pointerTop = clientY - this.plot.over.getBoundingClientRect().top, {capture: true});
     this.size = {width: 300, height: 200};
     this.observer.observe(this.area);
     charts.add(this);
@@ -124,88 +110,128 @@ class Chart {
   }
 
   // `all` has the lines of `result`, at least one. Returns a note about what is left out.
-  // `marksOf` gets the lines that are drawn, and returns their marks. It is called again by showMarks().
+  // `marksOf` gets the lines that are drawn on an axis, and returns their marks. It is called again by showMarks().
   show(all, result, span, {unit = '', marksOf}) {
-    const lines = linesShown(all), names = this.isPanel ? shortNames(lines) : lines.map(line => line.name);
-    const shape = JSON.stringify([names, lines.map(line => !!line.isStepped), !span]);
+    const namesOf = lines => this.isPanel ? shortNames(lines) : lines.map(line => line.name);
+    const curves = all.filter(line => !line.isText).map(curveOf), states = all.filter(line => line.isText);
+    this.axes = verticalAxesOf(curves, unit, this.axes?.length > 1);
+    const entries = this.entries = entriesOf(curves, this.axes, namesOf, result.isSampled ? undefined : result.step);
+    this.lanes.show(states, namesOf, this.box, !curves.length);
+    const tables = [...entries.map(({curves, isGray}) => isGray ? placeholderOf(curves) : curves[0].table),
+      ...states.length ? [[this.lanes.edges()]] : []];
+    const data = uPlot.join(tables, tables.map(() => [0, EXPAND_GAPS]));
     // The first and the last window may have their times just outside the span.
-    const times = lines.flatMap(({points}) => [points[0].time, points.at(-1).time])
+    const times = [...entries.flatMap(entry => entry.curves), ...this.lanes.all]
+      .flatMap(({line: {points}}) => [points[0].time, points.at(-1).time])
       .filter(time => time >= span?.from - span?.step && time <= span?.to + span?.step);
-    const step = result.isSampled ? undefined : result.step;
-    const data = uPlot.join(lines.map(line => pointsOf(line, step)), lines.map(() => [0, EXPAND_GAPS]));
-    const covered = span && [Math.min(span.from, ...times), Math.max(span.to, ...times)];
-    Object.assign(this, {lines, unit, covered, marksOf, marks: marksOf(lines)});
+    this.covered = span && [Math.min(span.from, ...times), Math.max(span.to, ...times)];
+    this.marksOf = marksOf;
+    this.marks = this.findMarks();
+    const shape = JSON.stringify([entries.map(({name, axis, curves}) => [name, axis.scale, !!curves[0].line.isStepped]),
+      this.lanes.all.length, !span]);
     if (shape == this.shape) {
       this.plot.setData(data);
     } else {
       this.shape = shape;
       this.plot?.destroy();
-      this.plot = new uPlot(this.optionsOf(names), data, this.area);
+      this.plot = new uPlot(this.options(), data, this.area);
       for (const name of [...this.legend.querySelectorAll('th')].slice(1)) name.tabIndex = 0;
       this.followTouch();
     }
-    return all.length > LINES_MAX
-      ? `The chart shows ${LINES_MAX} of ${all.length} lines, including the highest and the lowest.`
-      : missingFields(result);
+    return [grayNote(entries, curves.length), missingFields(result), states.length > LANES_MAX &&
+      `The chart shows the states of the first ${LANES_MAX} of ${states.length} series.`].filter(Boolean).join(' ');
+  }
+
+  findMarks() {
+    return this.axes.flatMap(axis => this.marksOf(this.entries.filter(entry => entry.axis == axis)
+      .flatMap(({curves}) => curves.map(curve => curve.line))).map(mark => ({...mark, scale: axis.scale})));
   }
 
   showMarks() {
-    const marks = this.marksOf?.(this.lines);
+    if (!this.plot) return;
+    const marks = this.findMarks();
     if (isSame(marks, this.marks)) return;
     this.marks = marks;
     this.plot.setData(this.plot.data);
   }
 
-  rounded(value) {
-    return rounded(value, this.isPanel ? 4 : 6);
+  // Returns [figure, prefix]. A constant line needs the digits that tell it from the other lines of its axis.
+  scaled(value, curve, axis) {
+    curve.resolution ??= resolutionOf(curve) || (highestOf(axis.curves) - lowestOf(axis.curves)) / 100;
+    return scaled(value, axis, this.isPanel ? 4 : 6, curve.resolution);
   }
 
-  optionsOf(names) {
-    const color = at => () => colorOf(at, themed('--line'));
+  seriesOptions({name, axis: {scale}, curves: [{line, color}], isGray}, at) {
+    const common = {label: name, scale, show: !this.hidden.has(name), ...scale == 'right' && {class: 'right'}};
+    if (isGray)
+      return {...common, stroke: () => themed('--dim'), paths: () => null, points: {show: false}, value: () => ''};
+    const stroke = () => colorOf(color, themed('--line'));
+    const text = (value, {axis, curves}) => axisText(this.scaled(value, curves[0], axis), axis);
+    return {...common, width: 1.6, stroke, value: (plot, value) => value == null ? '' : text(value, this.entries[at]),
+      ...line.isStepped && {paths: uPlot.paths.stepped({align: 1})},
+      points: {size: 4, fill: stroke, filter: endPoints}};
+  }
+
+  options() {
+    const {axes, lanes} = this, range = (plot, low, high, scale) => rangeOf(plot, low, high, scale, this);
     const toggle = (plot, line, {show}) => {
       if (show != null) this.hidden[show ? 'delete' : 'add'](plot.series[line].label);
     };
     const mount = (plot, legend) => this.legend.replaceChildren(legend);
+    const fill = (plot, line) => this.entries[line - 1].isGray ? 'var(--dim)' : colorOf(line - 1);
+    const drawBehind = plot => shownEntries(plot, this.entries).reverse()
+      .forEach(entry => (entry.isGray ? drawGrayLines : drawBars)(plot, entry));
     // A drag belongs to one chart, so only the movements are shared.
     const sync = {key: 'panels', scales: ['x', null], filters: {pub: type => /move|leave/.test(type)}};
     return {
-      ...this.size, ms: 1, padding: [8, 36, 0, 0], axes: axesOf(),
+      ...this.size, ms: 1, axes: axisOptions(axes, at => this.axes[at]),
+      padding: [8 + lanes.above, (plot, side, hasAxis) => hasAxis[1] ? 0 : 36, 0,
+        (plot, side, hasAxis) => hasAxis[3] ? 0 : 36],
       scales: {x: this.covered ? {range: () => this.covered} : {},
-        y: {range: (plot, low, high) => rangeOf(plot, low, high, this)}},
+        ...Object.fromEntries(axes.map(({scale}) => [scale, {range}]))},
       cursor: {y: false, drag: {setScale: false}, hover: {skip: [undefined]}, ...this.isPanel && {sync}},
-      legend: {mount, markers: {fill: (plot, line) => colorOf(line - 1)}},
-      series: [{label: 'Time', value: (plot, ms) => ms == null ? '' : localTime(ms)}, ...names.map((label, at) => ({
-        label, show: !this.hidden.has(label), width: 1.6, stroke: color(at),
-        value: (plot, value) => value == null ? '' : this.rounded(value),
-        ...this.lines[at].isStepped && {paths: uPlot.paths.stepped({align: 1})},
-        points: {size: 4, fill: color(at), filter: endPoints},
-      }))],
-      hooks: {init: [plot => plot.over.append(this.overlay, this.tooltip)], setCursor: [plot => this.showTooltip(plot)],
-        drawAxes: [plot => drawBars(plot, this.lines)], setSelect: [() => this.endSelection(DRAG_MIN)],
-        draw: [plot => this.overlay.replaceChildren(...markElements(plot, this.marks))], setSeries: [toggle]},
+      legend: {mount, markers: {fill}},
+      series: [{label: 'Time', value: (plot, ms) => ms == null ? '' : localTime(ms)},
+        ...this.entries.map((entry, at) => this.seriesOptions(entry, at))],
+      hooks: {init: [plot => plot.over.append(lanes.names, this.overlay, this.tooltip)], drawAxes: [drawBehind],
+        setCursor: [plot => lanes.showStates(plot), plot => this.showTooltip(plot)],
+        setSelect: [() => this.endSelection(DRAG_MIN)], setSeries: [toggle],
+        draw: [plot => lanes.draw(plot), plot => this.overlay.replaceChildren(...markElements(plot, this.marks))]},
     };
   }
 
-  // Shows the time, and the value of the line that is nearest to the pointer, on the side that has room.
+  // The time, the name and the value of the line that is nearest to the pointer, if there is one.
+  nearestValue(plot) {
+    const {top, left, idxs} = plot.cursor;
+    const distance = ({value, axis}) => Math.abs(plot.valToPos(value, axis.scale) - top);
+    const [nearest] = this.entries.flatMap(({axis, curves, isGray}, at) => !plot.series[at + 1].show ? []
+      : isGray ? curves.map(curve => ({axis, curve, ...grayPointAt(curve, plot.posToVal(left, 'x'))}))
+      : {axis, curve: curves[0], time: plot.data[0][idxs[at + 1]], value: plot.data[at + 1][idxs[at + 1]]})
+      .filter(({value}) => value != null).sort((a, b) => distance(a) - distance(b));
+    if (!nearest) return;
+    const {axis, curve, time, value} = nearest, bar = curve.line.bars.find(bar => bar.time == time);
+    const name = make('div', {}, curve.name), parts = value => this.scaled(value, curve, axis);
+    if (curve.color != null) name.style.color = colorOf(curve.color, 'var(--light)');
+    return [make('span', {}, localTime(time)), name, make('b', {}, withUnit(parts(value), axis.unit)),
+      ...parts(value)[1] ? [make('span', {}, withUnit([rounded(value), ''], axis.unit))] : [],
+      bar ? ` (${axisText(parts(bar.min), axis)} to ${axisText(parts(bar.max), axis)})` : ''];
+  }
+
+  // The tooltip is on the side of the pointer that has more space.
   showTooltip(plot) {
-    const {left, top, idxs} = plot.cursor, {tooltip} = this;
-    const distance = line => Math.abs(plot.valToPos(plot.data[line][idxs[line]], 'y') - top);
-    const [line] = plot.series.map((_, line) => line)
-      .filter(line => line && left >= 0 && plot.series[line].show && plot.data[line][idxs[line]] != null)
-      .sort((a, b) => distance(a) - distance(b));
-    tooltip.hidden = !line;
-    if (!line) return;
-    const name = make('div', {}, plot.series[line].label), width = plot.over.clientWidth, isLeft = left > width / 2;
-    const time = plot.data[0][idxs[line]], bar = this.lines[line - 1].bars.find(bar => bar.time == time);
-    name.style.color = colorOf(line - 1, 'var(--light)');
-    tooltip.replaceChildren(make('span', {}, localTime(time)), name,
-      make('b', {}, `${this.rounded(plot.data[line][idxs[line]])} ${this.unit}`.trim()),
-      bar ? ` (${this.rounded(bar.min)} to ${this.rounded(bar.max)})` : '');
+    const {left, top} = plot.cursor, {tooltip, lanes} = this, width = plot.over.clientWidth, isLeft = left > width / 2;
+    const laneTop = this.pointerTop ?? top;
+    const content = left >= 0 && (lanes.isAlone || lanes.above && laneTop < 0 ? lanes.describe(plot, laneTop)
+      : this.nearestValue(plot));
+    tooltip.hidden = !content;
+    if (!content) return;
+    tooltip.replaceChildren(...content);
     Object.assign(tooltip.style, {top: `${Math.max(0, top - 70)}px`,
       left: isLeft ? '' : `${left + 12}px`, right: isLeft ? `${width - left + 12}px` : ''});
   }
 
   moveCursor(left) {
+    this.pointerTop = undefined;
     this.plot?.setCursor({left, top: left < 0 ? left : 10}, true, true);
   }
 
@@ -242,6 +268,22 @@ class Chart {
     event.preventDefault();
   }
 }
+
+// A build may lack uPlot. This then takes the place of each chart.
+class MissingChart {
+  box = make('p', {class: 'notice no-chart'}, 'There is no chart, because this build lacks the chart library uPlot. ' +
+    'Install npm and build Millrace again, as docs/internals/building.md describes.');
+
+  show() {
+    return '';
+  }
+
+  showMarks() {}
+
+  destroy() {}
+}
+
+const newChart = options => typeof uPlot == 'undefined' ? new MissingChart() : new Chart(options);
 
 matchMedia('(prefers-color-scheme: dark)').onchange = () => {
   theme = undefined;

@@ -6,6 +6,16 @@ const isNumber = cell => typeof cell == 'number' || typeof cell == 'bigint';
 const iso = ms => new Date(ms).toISOString();
 const isSame = (a, b) => JSON.stringify(a) == JSON.stringify(b);
 
+function groupsOf(items, keyOf) {
+  const groups = new Map();
+  for (const item of items) {
+    const key = keyOf(item);
+    if (!groups.has(key)) groups.set(key, []);
+    groups.get(key).push(item);
+  }
+  return groups;
+}
+
 // A screen reader speaks each change of a live region, so a text is only replaced if it differs.
 function setText(element, text) {
   if (element.textContent != text) element.textContent = text;
@@ -25,10 +35,12 @@ function rememberValue(key, text) {
   } catch {}
 }
 
-// A value for display. Only fractions are rounded, so that a meter reading or an ID keeps all its digits.
+// A value for display. Only fractions are rounded, so that a meter reading or an ID keeps all its digits. A large
+// value with up to three decimals is a reading too, and not the result of a division.
 function rounded(value, digits = 6) {
   if (typeof value != 'number' || Number.isInteger(value)) return String(value);
-  return String(Math.abs(value) >= 10 ** digits ? Math.round(value) : +value.toPrecision(digits));
+  if (Math.abs(value) < 10 ** (digits - 1)) return String(+value.toPrecision(digits));
+  return String(+value.toFixed(3) == value ? value : +value.toFixed(1));
 }
 
 function short(number, digits = 3) {

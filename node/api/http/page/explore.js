@@ -32,7 +32,7 @@ async function explainEmpty(result, {q, db, policy}, {from, to, step}, signal) {
 async function warnOfMixedRows(result, state) {
   const mixed = new Set(), {q} = state;
   await markTagColumns(state, result, q);
-  for (const one of result.series.filter(one => one.tagColumns)) {
+  for (const one of result.series.slice(0, LINES_MAX).filter(one => one.tagColumns)) {
     const isUnseen = tag => !one.columns.includes(tag) && one.tags?.[tag] == null && !q.includes(tag);
     for (const tag of (await tagsOf(one.name)).filter(isUnseen)) {
       if ((await tagValuesOf(one.name, tag, 2)).length > 1) mixed.add(tag);
@@ -79,7 +79,7 @@ function showResults(results, span) {
   const {state} = shown ?? {};
   resultCharts.splice(0).forEach(chart => chart.destroy());
   putScrolled('result', ...results.flatMap(result => elementsOf(result, lines => {
-    const chart = new Chart({label: 'Chart of the table below', zoom, hidden: hiddenLines});
+    const chart = newChart({label: 'Chart of the table below', zoom, hidden: hiddenLines});
     resultCharts.push(chart);
     return [chart.box, note(chart.show(lines, result, span, {marksOf: drawn => limitsOf(state, result, drawn)}))];
   })));
@@ -92,13 +92,14 @@ function showResults(results, span) {
 async function findLines(result, state, span, signal) {
   const source = {...state, signal}, {q} = state, {selection} = result;
   const run = (q, own = span, room = 1) => execute(source, {...state, q}, own, room * CELLS_SHOWN);
+  if (state.language == 'influxql') await markTagColumns(state, result, q, 1).catch(() => {});
   result.lines = linesOf(result);
   if (result.isCut) return;
   if (state.language != 'influxql') return breakPromqlLines(source, q, span, result, CELLS_SHOWN);
   const marked = (result.lines.length || selection?.fields.length) && await runWithMarkers(run, source, q, selection);
   const drawn = marked && !marked.isCut ? {...marked, selection} : result;
-  await markTagColumns(state, drawn, q).catch(() => {});
-  result.lines = await withHeldLines(run, q, span, {...drawn, lines: linesOf(drawn)});
+  await markTagColumns(state, drawn, q, 1).catch(() => {});
+  result.lines = await withHeldLines(run, source, q, span, {...drawn, lines: linesOf(drawn)});
 }
 
 async function show(state, signal) {
@@ -112,6 +113,7 @@ async function show(state, signal) {
   await Promise.all(results.map(result => state.language == 'influxql'
     ? warnOfMixedRows(result, state).catch(() => {}) : explainEmpty(result, state, span, signal)));
   for (const result of results) await findLines(result, state, span, signal);
+  results.forEach(dropFreeText);
   signal.throwIfAborted();
   showChosen((own.choice = choice) ?? choiceIn(chosen.table));
   showResults(results, usesRange(state) && state.language != 'instant' ? span : undefined);

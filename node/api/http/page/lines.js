@@ -1,9 +1,10 @@
-// lines.js - turns the numeric and boolean columns of a result into the lines of a chart, with their gaps.
+// lines.js - turns the columns of a result into the lines of a chart, with their gaps.
 
 const LINES_MAX = 20;
 // How many distances on each side of a point tell the usual one.
 const NEIGHBORS = 8;
 
+const isString = cell => typeof cell == 'string';
 const isPlotted = cell => isNumber(cell) || typeof cell == 'boolean';
 // A field that numbers states or events, or that someone sets. There is nothing between two of its values, and their
 // mean is meaningless.
@@ -66,24 +67,28 @@ function labelOfColumn(selection, columns, at, hasBars) {
 
 // Windows of the form (min, X, max) are one line for X, with a bar from min to max. The mean of all series keeps three
 // lines. In a sparse result, a null only means that the field was written at other times.
+// A line of texts is a state (states.js). PromQL, which has a `step`, has no texts but NaN and the infinities.
 function linesOf({series, isSparse, step, selection}) {
   const number = cell => isPlotted(cell) ? Number(cell) : null;
-  return series.flatMap(splitByTags).flatMap(({name, tags, columns, values}) => columns.flatMap((column, at) => {
+  const all = series.flatMap(splitByTags);
+  return markFreeText(all.flatMap(({name, tags, columns, values, tagColumns}) => columns.flatMap((column, at) => {
     const hasBarsAt = at => isBetweenPeaks(selection, columns, at) &&
       (Object.keys(tags).length > 0 || roleOf(selection, columns, at).call != 'mean');
-    if (columns[0] != 'time' || hasBarsAt(at - 1) || hasBarsAt(at + 1) || !values.some(row => isPlotted(row[at])))
-      return [];
+    if (columns[0] != 'time' || !at || hasBarsAt(at - 1) || hasBarsAt(at + 1)) return [];
+    const isText = !values.some(row => isPlotted(row[at]));
+    if (isText && (step || tagColumns?.includes(column) || !values.some(row => isString(row[at])))) return [];
     const hasBars = hasBarsAt(at), role = roleOf(selection, columns, at);
     const label = labelOfColumn(selection, columns, at, hasBars), title = [name, label].filter(Boolean).join('.');
-    const points = values.filter(row => isSparse ? row[at] != null : row[at] !== undefined).map(row => ({
-      time: timeOf(row[0]), value: number(row[at]), ...hasBars && {min: number(row[at - 1]), max: number(row[at + 1])},
+    const points = values.filter(row => isSparse || isText ? row[at] != null : row[at] !== undefined).map(row => ({
+      time: timeOf(row[0]), value: isText && isString(row[at]) ? row[at] : number(row[at]),
+      ...hasBars && {min: number(row[at - 1]), max: number(row[at + 1])},
     })).sort((a, b) => a.time - b.time);
     const isStepped = isCode(column) || role.call == 'last' && (hasBars || isCode(role.field)) ||
       step && isCode(name) || values.every(row => !isNumber(row[at]) || step && (row[at] == 0 || row[at] == 1));
     return {name: [title, ...Object.entries(tags).map(tag => tag.join('='))].join(' ').trim() || 'value', points,
-      title, label, tags, origin: {name, ...role}, isStepped,
+      title, label, tags, origin: {name, ...role}, isStepped, isText,
       bars: points.filter(({min, max}) => min != null && min < max)};
-  }));
+  })));
 }
 
 // A field may have no line, which a chart of several fields must not hide.
@@ -96,17 +101,6 @@ function missingFields({series, selection, lines = []}) {
   return names.length ? `This time range has no value of ${names.join(' or ')}.` : '';
 }
 
-// The first lines, as many as fit. Those with the highest and the lowest value are among them, so no peak is hidden.
-function linesShown(all) {
-  const reach = ({points}, sign) => points.flatMap(({value, min, max}) => [value, min, max])
-    .reduce((most, value) => value == null ? most : Math.max(most, sign * value), -Infinity);
-  if (all.length <= LINES_MAX) return all;
-  const extremes = [1, -1].map(sign => all.map(line => reach(line, sign)))
-    .map(reaches => all[reaches.indexOf(reaches.reduce((a, b) => Math.max(a, b)))]);
-  const shown = new Set([...new Set([...extremes, ...all])].slice(0, LINES_MAX));
-  return all.filter(line => shown.has(line));
-}
-
 // Names for things that have a `title` and `tags`, without the parts that they all share. A line always has its field.
 function shortNames(all) {
   const differs = of => all.some(one => of(one) != of(all[0])), hasTitles = differs(one => one.title);
@@ -116,11 +110,14 @@ function shortNames(all) {
     ...shown.map(key => tags[key])].filter(Boolean).join(' · ') || title || 'value');
 }
 
-// Raw rows do not say which of their columns are tags.
-async function markTagColumns(source, result, q) {
+// Raw rows do not say which of their columns are tags. A chart must know that even of one row, or it would draw a tag
+// as a state.
+async function markTagColumns(source, result, q, rowsMin = 2) {
   const [first] = result.series, isRaw = !/\btime\s*\(/i.test(q);
   result.isSparse = isRaw || /\bfill\s*\(\s*none\s*\)/i.test(q);
-  if (!isRaw || first?.columns[0] != 'time' || first.values.length < 2) return;
-  for (const one of result.series.slice(0, LINES_MAX))
-    one.tagColumns = (await tagsOf(one.name, source)).filter(tag => one.columns.includes(tag));
+  if (!isRaw || first?.columns[0] != 'time' || first.values.length < rowsMin) return;
+  const tags = new Map();
+  for (const name of [...new Set(result.series.map(one => one.name))].slice(0, LINES_MAX))
+    tags.set(name, await tagsOf(name, source));
+  for (const one of result.series) one.tagColumns = tags.get(one.name)?.filter(tag => one.columns.includes(tag));
 }

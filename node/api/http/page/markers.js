@@ -119,20 +119,22 @@ async function markedReadings(run, source, q, span, selection) {
 
 // last_over_time() skips markers, but a plain selector has no value after one. It looks back only as far as the longest
 // run of empty steps, and is not needed if there is none.
-async function breakPromqlLines(source, q, span, {lines: all, step, isSampled}, cellsMax) {
-  const [, before, name, matchers] = SIMPLE_PROMQL.exec(q) ?? [], lines = linesShown(all);
+async function breakPromqlLines(source, q, span, {lines, step, isSampled}, cellsMax) {
+  const [, before, name, matchers] = SIMPLE_PROMQL.exec(q) ?? [];
   if (!isSampled || !READING_CALL.test(/(\w+)_over_time/.exec(before)?.[1] ?? '?')) return;
   const longest = Math.max(0, ...lines.flatMap(({points}) => distancesOf(points.map(point => point.time))));
   if (longest <= step) return;
   const [result] = await promql(source, `${name}{${matchers ?? ''}}`, span, cellsMax,
     {lookback_delta: Math.ceil((longest + step) / SECOND)}).catch(unlessRefused) ?? [];
-  for (const line of result && !result.isCut ? lines : []) {
-    const known = new Set(result.series.filter(one => isSame(one.tags, line.tags) &&
-      (line.origin.name ?? one.name) == one.name).flatMap(one => one.values.map(row => Date.parse(row[0]))));
+  if (!result || result.isCut) return;
+  const byTags = groupsOf(result.series, one => JSON.stringify(one.tags));
+  for (const line of lines) {
+    const own = byTags.get(JSON.stringify(line.tags))?.filter(one => (line.origin.name ?? one.name) == one.name);
+    const known = new Set(own?.flatMap(one => one.values.map(row => Date.parse(row[0]))));
     const start = nextStep(span.from, span.step);
     line.points = line.points.flatMap((point, at) => {
       let time = start + Math.ceil((point.time - start) / span.step) * span.step;
-      while (known.has(time)) time += span.step;
+      while (known.has(time) && time < line.points[at + 1]?.time) time += span.step;
       const isEnded = time <= span.to && time < line.points[at + 1]?.time;
       return isEnded ? [point, {time: Math.max(time, point.time + 1), value: null}] : [point];
     });

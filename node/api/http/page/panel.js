@@ -19,10 +19,11 @@ async function queryPanel({db, policy, kind, query: q, language = 'influxql'}, s
   if (kind == 'value') return {...await markedReadings(run, source, q, span, selection), selection};
   if (kind == 'table') return (await run(q))[0];
   const result = {...await runWithMarkers(run, source, q, selection) ?? (await run(q))[0], selection};
-  if (language == 'influxql') await markTagColumns(source, result, q);
+  if (language == 'influxql') await markTagColumns(source, result, q, 1);
   result.lines = linesOf(result);
-  if (language == 'influxql') result.lines = await withHeldLines(run, q, span, result);
+  if (language == 'influxql') result.lines = await withHeldLines(run, source, q, span, result);
   else await breakPromqlLines(source, bound, span, result, PANEL_CELLS_MAX);
+  dropFreeText(result);
   return result;
 }
 
@@ -75,15 +76,16 @@ class Panel {
 
   // Returns a remark about what is left out.
   draw(result, {range, span}) {
-    const {kind, title, unit} = this.definition;
+    const {title, unit} = this.definition;
+    const kind = result.hasFreeText && !result.lines.length ? 'table' : this.definition.kind;
     const items = kind == 'chart' ? result.lines : kind == 'value' ? result.readings : result.series;
     if (!items.length) {
       this.destroy();
       this.body.append(make('span', {class: 'empty'}, result.isCut ? 'The result is too large for a panel.'
-        : result.series.length ? 'The result has no numbers.' : 'No data in this range.'));
+        : result.series.length ? 'The result has no numbers or states over time.' : 'No data in this range.'));
     } else if (kind == 'chart') {
       if (!this.chart) {
-        this.chart = new Chart({label: `Chart of ${title ?? 'a query'}`, zoom: this.zoom, isPanel: true});
+        this.chart = newChart({label: `Chart of ${title ?? 'a query'}`, zoom: this.zoom, isPanel: true});
         this.body.replaceChildren(this.chart.box);
       }
       return this.chart.show(items, result, span, {unit, marksOf: lines => limitsOf(this.definition, result, lines)});
@@ -95,6 +97,7 @@ class Panel {
       return items.length > READINGS_MAX && `These are the ${READINGS_MAX} oldest of ${items.length} values.`;
     } else {
       const {box, count} = tableOf(items, PANEL_ROWS);
+      if (this.chart) this.destroy();
       replaceScrolled(this.body, box);
       return count > PANEL_ROWS && `These are the first ${PANEL_ROWS} rows.`;
     }

@@ -31,7 +31,7 @@ async function drawPreview(own, source, watched, type) {
   if (own != preview || own.chartKey != chartKey) return;
   const lines = result && !result.isCut ? result.lines : [];
   own.chart?.destroy();
-  own.chart = lines.length ? new Chart({label: `Chart of ${watched.field}`, zoom() {}, isPanel: true}) : undefined;
+  own.chart = lines.length ? newChart({label: `Chart of ${watched.field}`, zoom() {}, isPanel: true}) : undefined;
   put('preview-chart', own.chart?.box ?? '');
   own.chart?.show(lines, result, span, {marksOf: () => own.marks});
 }

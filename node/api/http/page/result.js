@@ -25,6 +25,7 @@ function tableOf(series, rowsMax) {
   const {names, rows, count} = gridOf(series), first = [];
   const shownCell = (cell, at) => at == 0 && names[0] == 'time' && cell
     ? make('time', {title: exactTime(cell)}, localTime(Date.parse(cell)))
+    : cell === ENDED ? null
     : typeof cell == 'number' && +rounded(cell) != cell ? make('data', {title: cell}, rounded(cell)) : cell;
   for (const row of rows) {
     if (first.push(row) == rowsMax) break;
@@ -36,7 +37,8 @@ function tableOf(series, rowsMax) {
 // `chart` gets the lines of the result, if it has any to plot, and returns the elements for them.
 function elementsOf(result, chart) {
   const notes = result.messages.map(text => make('p', {}, text)), {count, box} = tableOf(result.series, ROWS_SHOWN);
-  const {lines} = result, hasChart = lines.some(line => line.points.length > 1 || line.bars.length);
+  const {lines} = result, hasChart = lines.some(({points, bars, isText}) =>
+    isText ? points[0].time < points.at(-1).time : points.length > 1 || bars.length);
   if (result.isCut) {
     notes.push(make('p', {class: 'error'},
       'The result is too large for the web UI. Narrow the query, download it as CSV, or use millrace query.'));

@@ -69,6 +69,7 @@ const staleAfterOf = series =>
 // The query that summarizes the fields in each window: for each series if there are few, and otherwise for all.
 function windowsQuery({table, fields, tags}, typeOf, isFew) {
   const columns = fields.map(field => {
+    if (typeOf(field) == 'string') return [`last(${quote(field)}) AS ${quote(aliasOf('last', field))}`];
     const middle = typeOf(field) != 'boolean' && !isCode(field) ? ['mean'] : isFew ? ['last'] : [];
     return ['min', ...middle, 'max'].map(call => `${call}(${quote(field)}) AS ${quote(aliasOf(call, field))}`);
   }).map(calls => calls.join(', '));
@@ -92,8 +93,10 @@ async function suggestion(source, choice, language) {
     `SELECT ${columns} ${from()} GROUP BY * ORDER BY time DESC LIMIT 30 SLIMIT ${LINES_MAX + 1}`);
   const title = [[table], fields.filter(field => field != 'value'), ...choice.tags.values()]
     .map(names => names.join(', ')).filter(Boolean).join(' · ').slice(0, 100);
+  const isFew = series.length <= LINES_MAX;
+  const hasStates = fields.length > 0 && isFew && series.some(({values}) => areStates(values));
   const panel = {title, stale_after: staleAfterOf(series),
-    kind: fields.some(field => typeOf(field) != 'string') ? 'chart' : 'table'};
+    kind: hasStates || fields.some(field => typeOf(field) != 'string') ? 'chart' : 'table'};
   if (language != 'influxql' && fields.length) {
     // rate() drops the names, by which several fields differ.
     const isCounter = fields.length == 1 && /_total$/.test(fields[0] == 'value' ? table : fields[0]);
@@ -104,9 +107,9 @@ async function suggestion(source, choice, language) {
   }
   const listed = choice.fields.length ? [columns, ...tags.map(name => quote(name) + '::tag')].join(', ') : '*';
   const rows = `SELECT ${listed} ${from(IN_RANGE)}\nORDER BY time DESC`;
-  const windows = windowsQuery({...choice, fields}, typeOf, series.length <= LINES_MAX);
+  const windows = windowsQuery({...choice, fields}, typeOf, isFew);
   const newest = !fields.length ? `${rows} LIMIT 1`
     : `SELECT ${fields.map(field => `last(${quote(field)})`).join(', ')} ${from('time < $to')} GROUP BY *`;
   return {range, q: hasText || count < 10 ? rows : windows, rows, panel: {...panel,
-    queries: {chart: hasText ? rows : windows, value: newest, table: `${rows} LIMIT 100`}}};
+    queries: {chart: hasText && !hasStates ? rows : windows, value: newest, table: `${rows} LIMIT 100`}}};
 }

@@ -142,13 +142,11 @@ async function promqlReadings(source, q, {to, step}, cellsMax) {
 
 // ---- Tiles ----
 
-// A number that wraps reads as two, so the style sheet shrinks it to fit. One that rounds to zero has no sign.
-function figureOf(value, decimals) {
-  const text = typeof value == 'number' && decimals != null ? value.toFixed(decimals).replace(/^-(?=[0.]+$)/, '')
-    : rounded(value, 4);
-  const figure = make('data', {title: value}, text);
+// A number that wraps reads as two, so the style sheet shrinks it to fit. The title has the exact value.
+function figureOf(value, unit, decimals) {
+  const [text, prefix] = currentFigure(value, unit, decimals), figure = make('data', {title: value}, text);
   if (typeof value != 'string') figure.style.setProperty('--characters', text.length);
-  return figure;
+  return [figure, make('small', {}, prefix + unit)];
 }
 
 // The elements of the readings, and a function that brings their ages and alarms up to date. In a fixed range, they
@@ -161,7 +159,7 @@ function tilesOf(all, {unit = '', decimals, stale_after: staleAfter = STALE_AFTE
   const tiles = readings.map(({value}, at) => make('div', {class: 'tile'},
     make('span', {class: 'name'}, readings.length > 1 ? names[at] : ''),
     make('div', {}, ...value === ENDED ? [make('data', {class: 'plain'}, 'unknown')]
-      : [figureOf(value, decimals), make('small', {}, unit)]),
+      : figureOf(value, unit, decimals)),
     make('b', {class: 'alarm'}), make('span', {class: 'age'})));
   const showAges = () => readings.forEach((reading, at) => {
     const {time, value} = reading, [, , flag, ageBox] = tiles[at].children, alarm = isLive && alarmOf(reading);
