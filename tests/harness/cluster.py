@@ -2,6 +2,7 @@
 
 Each cluster has its own directories and ports. It signals only the processes that it started, and ends them in close().
 """
+import contextlib
 import json
 import os
 import pathlib
@@ -10,14 +11,24 @@ import signal
 import subprocess
 import time
 import urllib.error
+import urllib.parse
 import urllib.request
 
+from .applied import CHANGING_STATEMENT, wait_applied
 from .ports import release_ports, reserve_ports
 from .programs import BIN, Load, must, request_stop, run, spawn, wait_success
-from .waiting import COMMAND_PAUSE, TIME_SCALE, TIMEOUT, open_sites, past_elections, wait_until
+from .waiting import COMMAND_PAUSE, PROGRAM_TIME_SCALE, TIME_SCALE, TIMEOUT, open_sites, past_elections, wait_until
 
 # With the default of 300 ms, a machine that is busy with other tests causes elections.
 LONG_ELECTION = f"{2 + TIME_SCALE}s"
+
+
+def with_scaled_timeouts(addresses, nodes):
+    """The CLI's address for these nodes. If none of them responds, the test expects it to give up, and soon."""
+    if PROGRAM_TIME_SCALE == 1 or not any(node.responds() and node.cluster.bin == BIN for node in nodes):
+        return addresses
+    return (f"millrace://{urllib.parse.quote(addresses, safe=':,')}"
+            f"?connect-timeout={5 * PROGRAM_TIME_SCALE}s&timeout={30 * PROGRAM_TIME_SCALE}s")
 
 
 class Node:
@@ -54,7 +65,13 @@ class Node:
         with open(self.log, "ab") as log:
             self.process = spawn(self.bin / "millraced", "--config", self.config, *arguments,
                                  stdout=log, stderr=log, stdin=subprocess.DEVNULL,
-                                 environment=self.cluster.environment | (environment or {}))
+                                 environment=self.scaled_timeouts() | self.cluster.environment | (environment or {}))
+
+    def scaled_timeouts(self):
+        """The environment overrides the configuration file, so it leaves a limit alone that a test has put there."""
+        if PROGRAM_TIME_SCALE == 1 or self.bin != BIN or b"query_time" in self.config.read_bytes():
+            return {}
+        return {"MILLRACE_LIMITS_QUERY_TIME": f"{30 * PROGRAM_TIME_SCALE}s"}
 
     def kill(self):
         self.process.send_signal(signal.SIGKILL)
@@ -81,6 +98,12 @@ class Node:
     def is_up(self):
         return self.process is not None and self.process.poll() is None
 
+    def responds(self):
+        """Whether it is up, and not frozen."""
+        with contextlib.suppress(OSError):
+            return self.is_up() and ") T " not in pathlib.Path(f"/proc/{self.process.pid}/stat").read_text()
+        return False
+
     def tail(self, lines=20):
         return "\n".join(self.log.read_text(errors="replace").splitlines()[-lines:])
 
@@ -101,8 +124,13 @@ class Node:
         return self.request(port or self.admin, path)
 
     def post(self, path, body, headers=None):
-        """Status code and body of a POST at the HTTP port. Unlike request(), it uses past_elections()."""
-        return past_elections(lambda: self.request(self.http, path, body, headers))
+        """Status code and body of a POST at the HTTP port. Unlike request(), it waits as influxql.send() does."""
+        response = past_elections(lambda: self.request(self.http, path, body, headers))
+        if response[0] == 200 and path.startswith("/query"):
+            form = urllib.parse.parse_qs(f"{urllib.parse.urlsplit(path).query}&{os.fsdecode(body or b'')}")
+            if any(map(CHANGING_STATEMENT.search, form.get("q", []))):
+                wait_applied()
+        return response
 
     def write(self, path, lines):
         """Store lines that have timestamps. Like an agent, it retries when the site is too busy for them."""
@@ -141,8 +169,10 @@ class Node:
 
     def run(self, *arguments, **options):
         """Run a `millrace` command over the admin socket."""
-        return run(self.cluster.bin / "millrace", *arguments,
-                   environment={"MILLRACE_NODE": str(self.dir / "admin.sock")}, **options)
+        address = str(self.dir / "admin.sock")
+        if arguments[0] not in ("doctor", "node"):  # These take only a path.
+            address = with_scaled_timeouts(address, [self])
+        return run(self.cluster.bin / "millrace", *arguments, environment={"MILLRACE_NODE": address}, **options)
 
 
 class Cluster:
@@ -160,7 +190,6 @@ class Cluster:
     def __init__(self, directory, nodes=3, shards=4, workers=2, settings="", programs=BIN, upgraded=False,
                  name="test", environment=None, election=None):
         self.name, self.environment, self.election = name, environment or {}, election
-        open_sites[self] = election is not None
         self.bin = pathlib.Path(programs).resolve()
         self.loads = []
         self.dir = pathlib.Path(directory)
@@ -170,6 +199,7 @@ class Cluster:
         self.shards, self.workers, self.settings = shards, workers, settings
         self.nodes = [Node(self, i + 1, self.base + i * 10) for i in range(nodes)]
         self.retired = []
+        open_sites[self] = election is not None
         self.map_version = 0  # After the last change through cluster_command().
         for node in self.nodes:
             node.configure(self.nodes)
@@ -398,7 +428,8 @@ class Cluster:
 
     def run(self, *arguments, node=None, **options):
         """Run a `millrace` command, with the addresses of all nodes or of only one."""
-        address = f"127.0.0.1:{node.native}" if node else self.natives()
+        address = with_scaled_timeouts(f"127.0.0.1:{node.native}" if node else self.natives(),
+                                       [node] if node else self.nodes)
         return run(self.bin / "millrace", *arguments, "--node", address, **options)
 
     def load(self, *arguments, **options):

@@ -3,7 +3,7 @@ import socket
 import struct
 from typing import Optional
 
-HELLO, HELLO_OK, ERROR, PING, PONG, WRITE, STATUS, AUTH = 1, 2, 3, 4, 5, 10, 15, 30
+HELLO, HELLO_OK, ERROR, PING, PONG, WRITE, STATUS, STATUS_OK, AUTH = 1, 2, 3, 4, 5, 10, 15, 16, 30
 FORGET, USE, ROW, ROW_OK, ROWS, LEASE, LEASE_OK = 56, 58, 60, 61, 62, 98, 99
 
 

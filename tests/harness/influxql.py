@@ -12,6 +12,7 @@ import urllib.request
 from collections.abc import Iterator
 from typing import NamedTuple
 
+from .applied import CHANGING_STATEMENT, wait_applied
 from .ports import release_ports, reserve_ports
 from .waiting import TIMEOUT, past_elections, wait_until
 
@@ -25,15 +26,15 @@ class Case(NamedTuple):
 
 
 def without_own_warnings(text: str) -> str:
-    """InfluxDB gives no warning for an unknown table or field, or for an integral."""
+    """InfluxDB gives no warning for an unknown table or field, for an integral, or for a field of several types."""
     message = (r'\s*\{\s*"level": ?"warning",\s*"text": ?"'
-               r'(?:(?:database|table|the) (?:\\.|[^"])*? no (?:table|field)|integral\(\)) ')
+               r'(?:(?:database|table|the) (?:\\.|[^"])*? no (?:table|field)|integral\(\)|values of) ')
     text = re.sub(message + r'(?:\\.|[^"\\])*"\s*\},?', "", text)
     return re.sub(r',\s*"messages": ?\[\s*\]', "", re.sub(r'\},(\s*\])', r"}\1", text))
 
 
 def send(port: int, case: Case, with_own_warnings: bool = False) -> str:
-    """Status and body of the response, once no election is in progress."""
+    """Status and body of the response, once no election is in progress, and all nodes have applied a change."""
     form = urllib.parse.urlencode({"q": case.q})
     url, body = (case.url, form) if case.method == "POST" else (f"{case.url}&{form}", None)
 
@@ -45,6 +46,8 @@ def send(port: int, case: Case, with_own_warnings: bool = False) -> str:
             return response.status, response.read().decode()
 
     status, text = past_elections(request)
+    if status == 200 and CHANGING_STATEMENT.search(case.q):
+        wait_applied()
     if '"messages"' in text and not with_own_warnings:
         text = without_own_warnings(text)
     return f"{status} " + re.sub(r'"\w+s",\d,(?=true|false)', "_,_,", text)

@@ -6,6 +6,7 @@ import signal
 import subprocess
 from typing import Any, Callable, Optional
 
+from .applied import is_change, wait_applied
 from .waiting import COMMAND_PAUSE, TIMEOUT, wait_until
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
@@ -67,10 +68,17 @@ def request_stop(process: "subprocess.Popen[Any]", number: int = signal.SIGTERM)
 
 def run(*command: Any, data: Any = None, environment: Optional[dict[str, str]] = None,
         **options: Any) -> "subprocess.CompletedProcess[Any]":
-    """Run a program with `data` as its input, and capture its output as text, unless the options say otherwise."""
+    """Run a program with `data` as its input, and capture its output as text, unless the options say otherwise.
+
+    After a `millrace` command that has changed a site, it returns only once all nodes have applied the change.
+    """
     defaults: dict[str, Any] = dict(stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True, timeout=TIMEOUT)
-    return subprocess.run(words_of(command), input=data, env=extended(environment), check=False,
-                          **defaults | options)
+    words = words_of(command)
+    result = subprocess.run(words, input=data, env=extended(environment), check=False, **defaults | options)
+    program, *arguments = map(os.fsdecode, words)
+    if result.returncode == 0 and program.endswith("/millrace") and is_change(arguments):
+        wait_applied()
+    return result
 
 
 def millrace(*arguments: Any, **options: Any) -> "subprocess.CompletedProcess[Any]":

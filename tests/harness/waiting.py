@@ -6,10 +6,14 @@ for everything, and it is generous. TIME_SCALE in the environment multiplies it,
 import os
 import re
 import time
-from typing import Callable, Optional, TypeVar
+from typing import Any, Callable, Optional, TypeVar
 
 TIME_SCALE = int(os.environ.get("TIME_SCALE", "1"))
 TIMEOUT = 120 * TIME_SCALE
+
+# The programs have time limits too, which a busy machine would exceed. Those of 30 s must stay below TIMEOUT, so that
+# a program reports its own error. Benchmarks set this to 1, and then get the defaults.
+PROGRAM_TIME_SCALE = int(os.environ.get("PROGRAM_TIME_SCALE", 3 * TIME_SCALE))
 
 # For a socket that the node is expected to close. This one cannot be scaled: after 60 s (limits.idle) the node closes
 # any silent connection, and the test would pass for the wrong reason.
@@ -18,11 +22,11 @@ CLOSE_TIMEOUT = 50
 # The longest pause between checks that each start a program, which takes tens of milliseconds with a sanitizer.
 COMMAND_PAUSE = 0.3
 
-# A node learns of a change to databases or settings a moment after the node that has made it.
-CATCHING_UP = "has not (yet )?caught up|cannot tell yet|retention policy yet"
+# What a node responds while it has no leader, or has only just found one.
+ELECTION = r"leader|\byet\b|has not caught up"
 
 # For each open site, whether it has a long election timeout.
-open_sites: dict[object, bool] = {}
+open_sites: dict[Any, bool] = {}
 
 Result = TypeVar("Result")
 
@@ -45,17 +49,16 @@ def expects_elections() -> bool:
 
 
 def past_elections(request: Callable[[], tuple[int, str]]) -> tuple[int, str]:
-    """Repeat an HTTP request while its 503 reports an election or a node that is catching up; return status and body.
+    """Repeat an HTTP request while its 503 reports an election that the test expects; return status and body.
 
-    An election counts only if the test expects_elections(). Any other response, including any other 503, is final.
+    Any other response, including any other 503, is final.
     """
-    passing = CATCHING_UP + (r"|leader|\byet\b" if expects_elections() else "")
     responses = []
 
     def is_final() -> bool:
         responses.append(request())
         status, body = responses[-1]
-        return status != 503 or not re.search(passing, body)
+        return not (status == 503 and expects_elections() and re.search(ELECTION, body))
 
     wait_until(is_final, lambda: responses[-1])
     return responses[-1]

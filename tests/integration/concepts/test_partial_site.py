@@ -121,7 +121,7 @@ class Client:
     def __init__(self, node, level, token, name="test"):
         self.socket = socket.create_connection(("127.0.0.1", node.native), TIMEOUT)
         exchange(self.socket, hello(f"{name} level {level}".encode()))
-        wait_until(lambda: exchange(self.socket, frame(AUTH, 0, token.encode()))[0] != ERROR, "the token is unknown")
+        assert exchange(self.socket, frame(AUTH, 0, token.encode()))[0] != ERROR
 
     def __enter__(self):
         return self

@@ -74,7 +74,7 @@ def test_a_new_default_keeps_the_history_and_takes_the_rows_of_every_protocol(si
     with Device(third) as device:
         assert device.use("all") == STORED
         do(first, 'CREATE RETENTION POLICY month ON "all" DURATION 30d REPLICATION 1 DEFAULT')
-        wait_until(lambda: all(policies(node, '"all"')[1][2] for node in site.nodes), "a node has no default")
+        assert all(policies(node, '"all"')[1][2] for node in site.nodes)
         assert device.write("t v=10i") == [STORED]
     for value, path in enumerate(["/write?db=all", "/write?db=all&rp=month", "/write?db=all&rp=unknown",
                                   "/api/v2/write?bucket=all", "/api/v3/write_lp?db=all"], 11):

@@ -14,6 +14,7 @@ import pytest
 
 from harness import BIN, ROOT, TIMEOUT, millrace, must, past_elections, spawn, wait_success, wait_until
 from harness import mqtt, prometheus_wire as wire
+from harness.applied import wait_applied
 from harness.frames import AUTH, ERROR, LEASE, ROWS, STATUS, WRITE, exchange, frame, hello
 from harness.marks import GET, LIST, PASSING, POSITION, REMOVE, REPORT, ROLLUP, SET, UPLINK, mark_frame
 from harness.messages import STORED, Device, Response, is_catching_up
@@ -53,7 +54,6 @@ class SecuredSite:
         wait_until(lambda: self.command("cluster", "finalize", "--node", self.node.dir / "admin.sock").returncode == 0,
                    "the site is not finalized")
         self.admin("role", "set", "admin", "admin")  # The status of a node is read with this certificate.
-        wait_until(lambda: all(node.get("/status")[0] == 200 for node in cluster.nodes), "a node lacks the role")
         for role in ROLES:
             self.add(role, role)
         self.admin("write", "-", "--db", "plant", data=ROW)
@@ -68,13 +68,6 @@ class SecuredSite:
     def add(self, name, *rights):
         self.admin("role", "set", name, *rights)
         self.tokens[name] = self.admin("token", "add", name).strip()
-        self.wait_known()
-
-    def wait_known(self):
-        """Until every running node has applied the changes to clients that any of them has."""
-        self.cluster.wait_equal()  # Now the status is not older than the change.
-        running = [node for node in self.cluster.nodes if node.is_up()]
-        wait_until(lambda: len({node.status()["meta_applied"] for node in running}) == 1, "a node lacks a change")
 
     def flags(self, who):
         if who in self.certificates:
@@ -363,7 +356,6 @@ def test_a_token_comes_in_all_dialects_and_ends_when_it_is_dropped(site):
         site.admin("token", "drop", "agent")
         with contextlib.suppress(ConnectionError, ssl.SSLEOFError):  # The node soon closes a revoked connection.
             wait_until(lambda: exchange(secure, frame(STATUS))[0] == ERROR, "an open connection keeps its rights")
-    site.wait_known()
     assert not site.run("agent", "write", "-", "--db", "plant", data=ROW)
     site.tokens["agent"] = new
     assert site.run("agent", "write", "-", "--db", "plant", data=ROW)
@@ -410,7 +402,6 @@ def test_marks_need_the_role_of_their_kind_and_their_database(site):
     site.add("sender", "reader,writer", "--db", "yard")
     site.admin("db", "create", "yard")
     site.admin("query", "CREATE RETENTION POLICY raw ON yard DURATION 1d REPLICATION 1")
-    site.wait_known()
 
     def allowed(who, op, database):
         """Of positions, uplinks and rollups."""
@@ -683,5 +674,6 @@ def test_query_shows_and_changes_what_a_client_may_and_policies_have_the_rights_
     assert "error" not in query("admin", "DELETE WHERE time > 0&db=mill").text
     assert "4711" not in site.admin("query", "--db", "mill/r", "--table", "r", "--format", "csv")
     assert "error" not in query("admin", "DROP DATABASE mill").text
-    wait_until(lambda: query("miller", "CREATE DATABASE mill").status == 403, "a writer undoes a drop")
+    wait_applied()
+    assert query("miller", "CREATE DATABASE mill").status == 403, "a writer undoes a drop"
     site.admin("role", "drop", "miller")

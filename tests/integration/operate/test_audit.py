@@ -68,8 +68,6 @@ def make_site(make_shared_cluster):
     first = cluster.start().nodes[0]
     admin(first, "db", "create", "plant")
     cluster.tokens = {role: new_token(first, role, role) for role in ("admin", "reader", "writer")}
-    for node in cluster.nodes:
-        wait_until(lambda: query(node, cluster.tokens["writer"], "SHOW DATABASES")[0] == 200, "a token is unknown")
     return cluster
 
 

@@ -24,7 +24,6 @@ class Client:
         leader = site.nodes[0]
         must(leader.run("role", "set", name, role, *(f"--db={database}" for database in databases)))
         self.token, self.node = must(leader.run("token", "add", name)).strip(), site.nodes[-1]
-        wait_until(lambda: self.http("/page/status")[0] == 200, self.node.tail)
 
     def http(self, path, body=None, headers=PAGE):
         data = body if body is None or isinstance(body, bytes) else json.dumps(body).encode()

@@ -82,7 +82,6 @@ def test_each_refused_sender_stops_alone_until_it_delivers_to_any_node(make_clus
     for _ in range(3):
         deliver(first, fleet)
     site.admin("token", "drop", "fleet")
-    site.wait_known()
     assert remote_write(first, None) == 503, "Prometheus keeps its batch"
     stopped = {'port mqtt: device "a" of client fleet', 'port mqtt: device "b" of client fleet',
                'port mqtt: device "meter" of client writer', "port native: client fleet at 127.0.0.1",

@@ -133,7 +133,7 @@ def test_the_command_previews_and_deletes_in_one_database(site, nodes):
     assert rows(nodes[1], "f") == [{"h": "x", "v": True, "w": 1}]
     assert last_column(nodes[1], "f", "SELECT v FROM r.m") == [1, 2000, -0.5]
     last_column(nodes[0], "f", "ALTER RETENTION POLICY r ON f DEFAULT")
-    wait_until(lambda: last_column(nodes[0], "f", "SELECT count(v) FROM m") == [3], "the default has not changed")
+    assert last_column(nodes[0], "f", "SELECT count(v) FROM m") == [3]
     delete("--field", "v", "--all")
     assert last_column(nodes[1], "f", "SELECT v FROM r.m; SELECT v FROM autogen.m") == [True]
 

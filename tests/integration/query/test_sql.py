@@ -6,7 +6,7 @@ from datetime import timedelta
 
 import pytest
 
-from harness import ROOT, SEED, must, release_ports, releases, repetitions, reserve_ports, wait_success
+from harness import ROOT, SEED, must, release_ports, releases, repetitions, reserve_ports
 from harness.postgresql import Postgresql
 from harness.sql_copy import Copy
 
@@ -430,7 +430,6 @@ def test_roles_need_a_mapping_and_a_token_for_the_database(server, make_cluster)
         must(node.run("role", "set", name, "reader", "--db", name))
         tokens[name] = must(node.run("token", "add", name)).strip()
     sql = server.new_database()
-    wait_success(lambda: site.run("query", "--db", "other", "--token", tokens["other"], "SHOW MEASUREMENTS"))
     sql("CALL millrace.attach(%s)", f"millrace://{site.natives()}/pl%61nt?token={tokens['plant']}&timeout=20s")
     sql("CREATE ROLE guest LOGIN; GRANT USAGE ON SCHEMA millrace_public TO guest; "
         "GRANT SELECT ON t, millrace_public.t TO guest")

@@ -1,7 +1,12 @@
 """The harness keeps clusters apart, and its waiting hides no failure."""
+import re
+
 import pytest
 
-from harness import Cluster, past_elections, release_ports, reserve_ports, wait_until
+from harness import BIN, Cluster, influxql, must, past_elections, release_ports, reserve_ports, run, wait_until
+from harness.applied import is_change
+from harness.disks import Disks
+from harness.waiting import PROGRAM_TIME_SCALE
 
 
 def test_ports_are_given_once_before_anybody_listens_there():
@@ -26,13 +31,51 @@ def test_only_an_election_is_retried(final):
 
 def test_a_site_with_the_long_timeout_hides_no_election(make_cluster):
     assert "election" in make_cluster().nodes[0].config.read_text()
-    responses = iter([(503, "this node has not caught up"), (503, "no leader is ready yet"), (200, "too late")])
-    assert past_elections(responses.__next__) == (503, "no leader is ready yet")
+    for body in "this node has not caught up", "no leader is ready yet":
+        assert past_elections(iter([(503, body), (200, "too late")]).__next__) == (503, body)
 
 
 @pytest.mark.default_election_timeout
 def test_a_test_of_failures_gets_the_default_timeout(make_cluster):
     assert "election" not in make_cluster().nodes[0].config.read_text()
+
+
+def test_a_change_returns_only_once_a_slow_follower_has_applied_it(make_cluster):
+    cluster = make_cluster(shards=1, workers=1)
+    disks = Disks(cluster)
+    disks.start(*cluster.nodes)
+    first, second, slow = cluster.nodes
+    cluster.lead(first)
+    disks.set(slow, sync_ms=600)
+    for change in (lambda: must(first.run("token", "add", "a", "--role", "reader")),
+                   lambda: must(cluster.run("db", "create", "b", node=second)),
+                   lambda: influxql.results(first, "", "SHOW DATABASES; create database c"),
+                   lambda: first.post("/query", b"q=CREATE+DATABASE+d")):
+        before = first.status()["meta_applied"]
+        change()
+        assert slow.status()["meta_applied"] > before
+    slow.freeze()
+    must(first.run("db", "create", "e"))  # It does not wait for a node that cannot respond.
+    slow.kill()
+
+
+def test_only_changes_wait():
+    for arguments in "db list", "cat", "status --json", "token list", "write -", "query SELECT drop FROM t":
+        assert not is_change(arguments.split(maxsplit=1)), arguments
+
+
+def test_the_programs_get_longer_time_limits_unless_a_test_sets_its_own(make_cluster):
+    cluster = make_cluster(nodes=1, shards=1).start()
+    node, = cluster.nodes
+    limits = f"?connect-timeout={5 * PROGRAM_TIME_SCALE}s&timeout={30 * PROGRAM_TIME_SCALE}s"
+    result = cluster.run("db", "list")
+    assert result.returncode == 0 and result.args[-1].endswith(limits)
+    shown = run(BIN / "millraced", "--config", node.config, "--print-config", environment=node.scaled_timeouts())
+    assert re.search(r"query_time: (\w+)", must(shown))[1] != "30s"
+    node.stop()
+    assert cluster.run("--version").args[-1] == cluster.natives()
+    node.configure(cluster.nodes, settings="limits: {query_time: 1s}\n")
+    assert node.scaled_timeouts() == {}
 
 
 def test_a_cluster_fails_if_a_node_died_by_itself(tmp_path):

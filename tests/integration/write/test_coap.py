@@ -150,7 +150,7 @@ def test_each_fault_has_its_code(site, tmp_path):
     rules = [{"topic": "week/{meter}", "database": "week", "time": "time"}, {"topic": "debug/#", "ignore": True}]
     with running(site, tmp_path, rules=rules) as (gateway, device):
         old = '{"v":1,"time":"2001-01-01T00:00:00Z"}'
-        wait_until(lambda: device.post("week/m", old).code == "4.00", "the node does not know the retention")
+        assert device.post("week/m", old).code == "4.00"
         for code, path, body, keys in [
                 ("2.04", "kept", '{"temp":21}', dict(options=[(FORMAT, b"\x32"), (QUERY, b"a=b")])),
                 ("2.04", "kept", '{"temp":"?"}', dict(options=[(BLOCK1, b"\6")])),

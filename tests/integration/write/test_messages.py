@@ -50,7 +50,6 @@ def test_a_bad_row_is_refused_alone(site):
            "": INVALID, f't s="{"x" * 5000}"': LIMIT}
     with Device(site.nodes[0]) as device:
         assert device.use("week", "s") == STORED
-        wait_until(lambda: device.write("old f0=1i 5")[0].code == TOO_OLD, "the node does not know the database")
         responses = device.write(*(line for each in bad for line in ("t f0=1i", each)))
         assert responses[::2] == [STORED] * len(bad)
         assert [response[:2] for response in responses[1::2]] == [(code, 0) for code in bad.values()]

@@ -65,7 +65,6 @@ def test_bad_messages_are_acknowledged_and_block_nothing(site):
 
         must(site.run("db", "create", "week", "--retention", "7d"))
         old = ("week", '{"f0":1,"time":"2001-01-01T00:00:00Z"}')
-        wait_until(lambda: client.publish(*old) == BAD_PAYLOAD, "the node does not know the retention")
         assert client.publish_all([old, ("week/new", "2"), old]) == [BAD_PAYLOAD, 0, BAD_PAYLOAD]
         assert "week,topic=week/new value=2" in rows(site, "week", "week")
 
