@@ -34,7 +34,8 @@ def fetch(port: int, request: Request) -> str:
             return response.status, response.read().decode()
 
     text = past_elections(attempt)[1]
-    return without_own_warnings(text) if "integral(" in request.text else text  # Its warnings date from 0.13.0.
+    # Earlier releases do not warn of integrals, or of a field with different types in its tables.
+    return without_own_warnings(text) if "integral(" in request.text or " a, b " in request.text else text
 
 
 def is_near(a: Any, b: Any) -> bool:
