@@ -864,16 +864,19 @@ static int finish(struct store_run *run, int code)
                   plural_either(run->notes - NOTES_MAX, "more note is", "more notes are").text);
     print_counts(run, &counts);
     if (run->bad > 0)
-        cli_error(options->command, 0, "skipped %s%s", plural(run->bad, "invalid line").text,
+        cli_error(options->command, 0, "%s skipped%s",
+                  plural_either(run->bad, "invalid line was", "invalid lines were").text,
                   run->bad > BAD_NAMED_MAX ? "; the first ones are listed above" : "");
     if (run->lost > 0)
-        cli_error(options->command, 0, "skipped %s%s", plural(run->lost, "invalid value").text,
+        cli_error(options->command, 0, "%s skipped%s",
+                  plural_either(run->lost, "invalid value was", "invalid values were").text,
                   run->lost > BAD_NAMED_MAX ? "; the first ones are listed above" : "");
     if (replaced > 0)
-        cli_error(options->command, 0,
-                  "%s replaced earlier data with the same tags and timestamp; if that is intended, "
-                  "add --tags ''",
-                  plural(replaced, "row").text);
+        cli_error(
+            options->command, 0,
+            "%s with the same tags and timestamp; if that is intended, add --tags ''",
+            plural_either(replaced, "row replaced an earlier one", "rows replaced earlier ones")
+                .text);
     if (flushed != MILLRACE_OK && counts.rows_failed == 0 && code == CLI_OK)
         code = cli_failed(options->command, run->m, flushed);
     code = name_refusals(run, code);

@@ -252,7 +252,7 @@ def test_the_summary_has_other_times_and_skipped_lines(site):
 def test_a_value_that_is_lost_fails_the_import_and_one_that_is_kept_does_not(site):
     ok(site, "import", "--db", "cells", "--table", "t", data="time,a\n2026-01-31,1\n2026-02-01,Bad Input\n")
     result = site.run("import", "--db", "cells", "--table", "t", data="time;a;b\n2026-02-02;1,234;5\n")
-    assert result.returncode == 1 and "skipped 1 invalid value\n" in result.stderr, result.stderr
+    assert result.returncode == 1 and "1 invalid value was skipped" in result.stderr, result.stderr
     assert [row.rsplit(" ", 1)[0] for row in stored(site, "cells")] == ["t a=1", 't a_string="Bad Input"', "t b=5"]
 
 
