@@ -3,6 +3,7 @@
 #
 #   ./check.sh                the quick suite: one build, all unit tests, a short simulation, and
 #                             cluster tests of writes, queries and failover
+#   ./check.sh changed        what the uncommitted work, or else the last commit, can affect
 #   ./check.sh all            the gate, which every change must pass: each feature once
 #   ./check.sh unit style     only these stages
 #   ./check.sh sanitizers:2   one part of a sweep

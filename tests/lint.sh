@@ -3,7 +3,7 @@
 #
 #   lint.sh shellcheck | flake8 | mypy | ansible-lint
 #   lint.sh clang-tidy-all       all C but the older tests, without the analyzer, which is slow
-#   lint.sh clang-tidy           the same for what has changed since the latest release
+#   lint.sh clang-tidy           the same for what has changed since the commit $SINCE, or the latest release
 #   lint.sh clang-tidy FILE...   these files, with the analyzer
 #
 # shellcheck disable=SC2046  # Lists of files, none with a blank in its name.
@@ -24,7 +24,7 @@ all_c() {
 
 # The latest release has passed. Without its commit, or with other checks, that proves nothing.
 changed_c() {
-    base=$(awk '/^[0-9]/ {commit = $2} END {print commit}' tests/releases.txt)
+    base=${SINCE:-$(awk '/^[0-9]/ {commit = $2} END {print commit}' tests/releases.txt)}
     if git diff --quiet "$base" -- .clang-tidy 2>/dev/null; then
         all_c | grep -xF "$(git diff --name-only "$base" && git ls-files --others --exclude-standard)"
     else

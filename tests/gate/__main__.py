@@ -9,6 +9,7 @@ import time
 
 from support import summary
 
+from . import changed
 from .runner import Runner, Step, with_dependencies
 from .stages import COVERAGE, FRESH_SEED, STAGES
 from .steps import LOGS
@@ -60,7 +61,8 @@ def main() -> int:
     shutil.rmtree(LOGS, ignore_errors=True)
     LOGS.mkdir(parents=True)
     started = time.monotonic()
-    runner = run(with_dependencies(step for name in names for step in STAGES[name][1]))
+    runner = run(with_dependencies(step for name in names
+                                   for step in (changed.steps() if name == "changed" else STAGES[name][1])))
     usage = resource.getrusage(resource.RUSAGE_CHILDREN)
     print(f"{'total':36} {time.monotonic() - started:4.0f} s {usage.ru_utime + usage.ru_stime:5.0f} CPU s")
     if runner.results.get(COVERAGE.name) == "passed":

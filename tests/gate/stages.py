@@ -34,6 +34,7 @@ QUICK_FILES = [f"tests/integration/{name}.py" for name in (
 FIRST_AND_PREVIOUS = (release(releases.FIRST), release(releases.PREVIOUS))
 OWN = "not sweep and not older_release"  # These need neither other projects' programs nor further releases.
 IN_GATE = f"{OWN} and not extra"
+FOR_GATE = "test agents guest browser arrow lint"
 
 
 def unit(preset: str, **options: Any) -> Step:
@@ -50,7 +51,7 @@ def clusters(name: str, preset: str, selection: str = "tests/integration", marks
 
 def every_feature(preset: str, selection: str = "", **options: Any) -> Step:
     return clusters(f"{preset}-clusters", preset, f"tests/clients tests/integration tests/gate {selection}", IN_GATE,
-                    jobs=3 * CORES + 2, purposes="test agents guest browser arrow lint", **options)
+                    jobs=3 * CORES + 2, purposes=FOR_GATE, **options)
 
 
 def quick(preset: str, unit_preset: str) -> list[Step]:
@@ -224,6 +225,7 @@ SWEEPS: dict[str, list[Stage]] = {
 STAGES: dict[str, Stage] = {
     "quick": ("the default: all unit tests, a short simulation, a few clusters",
               QUICK_IN_GATE if os.environ.get("MILLRACE_GATE") == "true" else QUICK_ALONE),
+    "changed": ("what the uncommitted work or else the last commit can affect; or all since $SINCE", []),  # changed.py
     "all": ("the gate: sources, quick on optimized and ASan builds, and rest", SOURCES + QUICK_IN_GATE + REST),
     "sources": ("the linters, and the style checks that need no build", SOURCES),
     "rest": ("the gate without sources and quick", REST),
