@@ -11,6 +11,7 @@
 
 #include "client/cli/common/cli.h"
 #include "client/cli/common/cli_progress.h"
+#include "client/cli/data/cli_dump.h"
 #include "client/cli/data/cli_influxql.h"
 #include "client/cli/data/cli_understood.h"
 #include "client/cli/output/cli_file.h"
@@ -24,214 +25,6 @@
 #include "storage/text/epoch.h"
 #include "storage/text/plural.h"
 #include "storage/text/quote.h"
-
-/* ---- The destinations of a dump -------------------------------------------------------------- */
-
-/*
- * Maps the databases and retention policies of a dump (dump.h) to those of the site.
- *
- * Each keeps its name, except that --db renames the database. Rows of different databases or
- * policies never share a destination. Missing databases and policies are created, with unlimited
- * retention unless the dump states a duration. Nothing that exists is altered. Every creation, and
- * every destination in which rows expire, is reported on standard error.
- *
- * Errors    ERR_CANCELED: --db does not fit the dump. Others are those of the site.
- */
-
-enum { CLI_DUMP_TARGET_SIZE = 2 * NAME_SIZE_MAX + 2 };
-
-/* Zeroed except for `rename`, it is ready for use. One instance serves all files of an import. */
-struct cli_dump {
-    const char *rename; /* The value of --db, or NULL. Borrowed. */
-    bool has_renamed;
-    struct dump_policy renamed; /* The first source that went to `rename`. */
-};
-
-#define AUTOGEN "autogen"
-
-enum { STATEMENT_SIZE = 2 * CLI_INFLUXQL_NAME_SIZE + 128 };
-
-/* The columns of SHOW RETENTION POLICIES. */
-enum { SHOWN_NAME, SHOWN_DURATION, SHOWN_DEFAULT = 4, SHOWN_COLUMNS };
-
-/* What the site has of a policy. */
-struct existing {
-    bool has_database, has_policy, is_default;
-    char duration[DUMP_DURATION_SIZE];
-};
-
-/* InfluxDB's own statistics are in every full dump, and do not count as a second database. */
-static bool is_renamed(const struct cli_dump *dump, const struct dump_policy *policy)
-{
-    return dump->rename != NULL && strcmp(policy->database, "_internal") != 0;
-}
-
-/* Whether --db has the form DATABASE/POLICY, and so is the destination itself. */
-static bool is_pinned(const struct cli_dump *dump, const struct dump_policy *policy)
-{
-    return is_renamed(dump, policy) && strchr(dump->rename, '/') != NULL;
-}
-
-static const char *database_of(const struct cli_dump *dump, const struct dump_policy *policy)
-{
-    if (is_renamed(dump, policy))
-        return dump->rename;
-    return policy->database[0] != '\0' ? policy->database : "default";
-}
-
-static enum err check_rename(struct cli_dump *dump, const struct dump_policy *policy)
-{
-    const struct dump_policy *first = &dump->renamed;
-
-    if (!is_renamed(dump, policy))
-        return ERR_OK;
-    if (!dump->has_renamed)
-        dump->renamed = *policy;
-    dump->has_renamed = true;
-    if (strcmp(first->database, policy->database) != 0)
-        return err_set(ERR_CANCELED,
-                       "--db would merge the databases \"%s\" and \"%s\" of the dump; omit it to "
-                       "keep their names, or dump one database at a time",
-                       quote(slice_from_text(first->database)).text,
-                       quote(slice_from_text(policy->database)).text);
-    if (is_pinned(dump, policy) && strcmp(first->name, policy->name) != 0)
-        return err_set(ERR_CANCELED,
-                       "--db would merge the retention policies \"%s\" and \"%s\" of the dump; "
-                       "give it a database name without a slash",
-                       quote(slice_from_text(first->name)).text,
-                       quote(slice_from_text(policy->name)).text);
-    return ERR_OK;
-}
-
-static enum err look_up(struct millrace *m, const char *database, const char *policy,
-                        struct existing *ret_existing)
-{
-    struct statement_item row[SHOWN_COLUMNS];
-    char statement[STATEMENT_SIZE];
-    struct bytes response = {0};
-    struct reader reader;
-    enum err err;
-
-    (void)snprintf(statement, sizeof statement, "SHOW RETENTION POLICIES ON %s",
-                   cli_influxql_name(database).text);
-    err = cli_influxql_fetch(m, statement, NULL, &response);
-    *ret_existing = (struct existing){.has_database = err == ERR_OK};
-    reader = reader_on(response.data, response.size);
-    while (err == ERR_OK && cli_influxql_row(&reader, row, SHOWN_COLUMNS)) {
-        struct slice duration = row[SHOWN_DURATION].text;
-        bool is_default = row[SHOWN_DEFAULT].bits != 0;
-
-        if (*policy != '\0' ? !slice_equal(row[SHOWN_NAME].text, slice_from_text(policy))
-                            : !is_default)
-            continue;
-        ret_existing->has_policy = true;
-        ret_existing->is_default = is_default;
-        (void)snprintf(ret_existing->duration, sizeof ret_existing->duration, "%.*s",
-                       (int)duration.size, duration.data);
-    }
-    bytes_fini(&response);
-    return err == ERR_NOT_FOUND ? ERR_OK : err;
-}
-
-static enum err create(struct millrace *m, const char *database, const struct dump_policy *policy,
-                       bool with_database)
-{
-    const char *duration = policy->duration[0] != '\0' ? policy->duration : "INF";
-    struct cli_influxql_name name =
-        cli_influxql_name(policy->name[0] != '\0' ? policy->name : AUTOGEN);
-    char statement[STATEMENT_SIZE];
-    struct bytes response = {0};
-    enum err err;
-
-    if (with_database)
-        (void)snprintf(statement, sizeof statement, "CREATE DATABASE %s WITH DURATION %s NAME %s",
-                       cli_influxql_name(database).text, duration, name.text);
-    else
-        (void)snprintf(statement, sizeof statement,
-                       "CREATE RETENTION POLICY %s ON %s DURATION %s REPLICATION 1", name.text,
-                       cli_influxql_name(database).text, duration);
-    err = cli_influxql_fetch(m, statement, NULL, &response);
-    bytes_fini(&response);
-    if (err != ERR_OK)
-        return err_wrap(err, "cannot create the retention policy \"%s\" of \"%s\"",
-                        quote(slice_from_text(policy->name)).text,
-                        quote(slice_from_text(database)).text);
-    cli_error("import", 0, "note: executed %s", statement);
-    return ERR_OK;
-}
-
-static enum err provide(struct millrace *m, const char *database, const struct dump_policy *policy,
-                        struct existing *ret_existing)
-{
-    enum err err = look_up(m, database, policy->name, ret_existing);
-
-    if (err == ERR_OK && !ret_existing->has_database) {
-        err = create(m, database, policy, true);
-        /* A client that is only a writer creates the database, and this policy, by writing. */
-        if (err == ERR_DENIED && (policy->name[0] == '\0' || strcmp(policy->name, AUTOGEN) == 0)) {
-            *ret_existing = (struct existing){.is_default = true};
-            return ERR_OK;
-        }
-        if (err == ERR_OK)
-            err = look_up(m, database, policy->name, ret_existing);
-    }
-    if (err == ERR_OK && !ret_existing->has_policy && policy->name[0] != '\0') {
-        err = create(m, database, policy, false);
-        if (err == ERR_OK)
-            err = look_up(m, database, policy->name, ret_existing);
-    }
-    return err;
-}
-
-/* The first policy that is created in a database becomes its default. A dump lists them in random
- * order and rarely says which one was the default, but autogen is the likeliest. */
-static unsigned turn_of(const struct dump_policy *policy)
-{
-    return policy->is_default ? 0 : strcmp(policy->name, AUTOGEN) == 0 ? 1 : 2;
-}
-
-/* Check all policies against --db, and then create those that are missing. */
-static MUST_CHECK enum err cli_dump_declare(struct cli_dump *dump, struct millrace *m,
-                                            const struct dump_policy *policies, size_t count)
-{
-    struct existing existing;
-    enum err err = ERR_OK;
-
-    for (size_t i = 0; i < count && err == ERR_OK; i++)
-        err = check_rename(dump, &policies[i]);
-    for (unsigned turn = 0; turn <= 2; turn++)
-        for (size_t i = 0; i < count && err == ERR_OK; i++)
-            if (turn_of(&policies[i]) == turn && !is_pinned(dump, &policies[i]))
-                err = provide(m, database_of(dump, &policies[i]), &policies[i], &existing);
-    return err;
-}
-
-/* Create the destination of a policy if it is missing, and return its name for millrace_open(). */
-static MUST_CHECK enum err cli_dump_select(struct cli_dump *dump, struct millrace *m,
-                                           const struct dump_policy *policy,
-                                           char ret_target[CLI_DUMP_TARGET_SIZE])
-{
-    const char *database = database_of(dump, policy);
-    struct existing existing = {.is_default = true};
-    enum err err = check_rename(dump, policy);
-    bool expires;
-
-    if (err == ERR_OK && !is_pinned(dump, policy))
-        err = provide(m, database, policy, &existing);
-    if (err != ERR_OK)
-        return err;
-    if (existing.is_default || policy->name[0] == '\0')
-        (void)snprintf(ret_target, CLI_DUMP_TARGET_SIZE, "%s", database);
-    else
-        (void)snprintf(ret_target, CLI_DUMP_TARGET_SIZE, "%s/%s", database, policy->name);
-    expires = existing.duration[0] != '\0' && strcmp(existing.duration, "0s") != 0;
-    cli_error("import", 0, "%s: rows of \"%s\", retention policy \"%s\", go to \"%s\"%s%s",
-              expires ? "warning" : "note", quote(slice_from_text(policy->database)).text,
-              quote(slice_from_text(policy->name)).text, quote(slice_from_text(ret_target)).text,
-              expires ? ", where they expire at the age of " : "",
-              expires ? existing.duration : "");
-    return ERR_OK;
-}
 
 /* ---- The store ------------------------------------------------------------------------------- */
 
@@ -473,7 +266,7 @@ static enum err on_declare(void *ctx, const struct dump_policy *policies, size_t
     enum err err = ERR_OK;
 
     for (size_t i = 0; run->options->dry_run && i < count && err == ERR_OK; i++)
-        err = check_rename(&run->destinations, &policies[i]);
+        err = cli_dump_check(&run->destinations, &policies[i]);
     return !run->options->reads_dumps || run->options->dry_run
                ? err
                : cli_dump_declare(&run->destinations, run->m, policies, count);
@@ -492,7 +285,7 @@ static enum err on_select(void *ctx, const struct dump_policy *policy)
         return ERR_OK;
     }
     if (run->options->dry_run)
-        return check_rename(&run->destinations, policy);
+        return cli_dump_check(&run->destinations, policy);
     err = cli_dump_select(&run->destinations, run->m, policy, target);
     return err == ERR_OK ? switch_target(run, target) : err;
 }
@@ -565,7 +358,7 @@ static enum err fetch_types(void *ctx, struct line *row, bool any_bytes)
 static enum err look_up_types(void *ctx, struct line *row, bool any_bytes)
 {
     struct store_run *run = ctx;
-    char table[NAME_SIZE_MAX + 1], statement[STATEMENT_SIZE];
+    char table[NAME_SIZE_MAX + 1], statement[CLI_INFLUXQL_NAME_SIZE + 128];
     struct statement_item cells[2];
     struct bytes response = {0};
     struct reader reader;
