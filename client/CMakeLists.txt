@@ -144,8 +144,8 @@ if(GATEWAY)
     target_link_libraries(remote_http PUBLIC remote http_transfer PRIVATE PkgConfig::ZLIB)
 
     add_folders(gateway_core gateway gateway/opcua gateway/scrape)
-    target_link_libraries(gateway_core PUBLIC millrace_core payload uplink_core remote_http
-        PRIVATE PkgConfig::MODBUS PkgConfig::COAP PkgConfig::ZLIB open62541)
+    target_link_libraries(gateway_core PUBLIC millrace_core payload uplink_core remote_http open62541
+        PRIVATE PkgConfig::MODBUS PkgConfig::COAP PkgConfig::ZLIB)
 
     add_executable(millrace-gateway gateway/gateway_main.c)
     target_compile_definitions(millrace-gateway PRIVATE MILLRACE_VERSION_TEXT="${PROJECT_VERSION}")
