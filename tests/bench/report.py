@@ -4,7 +4,7 @@
     report.py                   build the release, measure every section, and write the three files
     report.py --resume          the same, but only the sections that lack a result for this commit
     report.py --only NAME...    measure these sections again, and keep the results of the others
-    report.py --alone NAME      measure only transactions or shapes, and replace its passages; needs no saved result
+    report.py --alone NAME      measure only transactions, tsbs, shapes or mixed, and replace its passages
     report.py --render          write the files from the saved results, without measuring
     report.py --trial BIN DIR   try any of the above with short runs and the programs in BIN; write only into DIR
 
@@ -25,11 +25,14 @@ from typing import Any
 
 import report_page
 from queries.loads import LOADS
+from report_text import PEERS
+from report_tsbs import TSBS
 
 HERE = pathlib.Path(__file__).resolve().parent
 ROOT = HERE.parents[1]
 PAGE, QUERIES, README = OUTPUTS = "docs/reference/benchmarks.md", "docs/reference/benchmarks.csv", "README.md"
-SECTIONS = [*report_page.WRITES, "failover", "quiet", *LOADS, "disk"]
+SECTIONS = [*report_page.WRITES, TSBS, report_page.MIXED, "failover", "quiet", *LOADS, "disk"]
+WITHOUT_PEERS = report_page.TRANSACTIONS, report_page.MIXED
 SIZE, TRIAL_SIZE = {"seconds": 10, "warmup": 2, "scale": 3}, {"seconds": 1, "warmup": 1, "scale": 1}
 
 Setup = dict[str, Any]  # What was measured, where and how. All results of a page have the same.
@@ -61,7 +64,7 @@ def clean_commit() -> str:
 def peer_versions() -> dict[str, str]:
     """Of the peers that are in PATH."""
     versions = {}
-    for name, peer in report_page.PEERS.items():
+    for name, peer in PEERS.items():
         if not shutil.which(peer.program):
             print(f"warning: {peer.program} is not in PATH, so the page will lack {peer.title}", file=sys.stderr)
             continue
@@ -82,8 +85,12 @@ def machine() -> dict[str, str]:
     if file_system == "tmpfs":
         sys.exit(f"{tempfile.gettempdir()} is in memory, where an fsync costs nothing: set TMPDIR to a disk's folder.")
     virtual = value_in("/proc/cpuinfo", r"\b(hypervisor)\b", "") and "virtual "
+    processor = value_in("/proc/cpuinfo", r"^model name\s*: (.*)", os.uname().machine)
+    if model := value_in("/proc/cpuinfo", r"^model\s*: (.*)", ""):  # A hypervisor may name only the brand.
+        family = value_in("/proc/cpuinfo", r"^cpu family\s*: (.*)", "?")
+        processor += f", family {family}, model {model}"
     return {"cores": f"{len(os.sched_getaffinity(0))} {virtual}cores", "file_system": file_system,
-            "processor": value_in("/proc/cpuinfo", r"^model name\s*: (.*)", os.uname().machine),
+            "processor": processor,
             "memory": f"{os.sysconf('SC_PHYS_PAGES') * os.sysconf('SC_PAGE_SIZE') / 2**30:.0f} GiB",
             "system": value_in("/etc/os-release", r'^PRETTY_NAME="(.*)"', "Linux")}
 
@@ -100,7 +107,7 @@ def measure(options: argparse.Namespace, programs: pathlib.Path, results: pathli
     """Write results/NAME.json for each section that succeeds."""
     size = TRIAL_SIZE if options.trial else SIZE
     setup: Setup = {"commit": "trial" if options.trial else clean_commit(),
-                    "peers": {} if options.alone == report_page.TRANSACTIONS else peer_versions(),
+                    "peers": {} if options.alone in WITHOUT_PEERS else peer_versions(),
                     "recordings": bool(options.recordings), **machine(), **size}
     targets = ["millraced", "millrace_cli", "millrace-loadgen"] if options.alone else ["programs"]
     if not options.trial and not (

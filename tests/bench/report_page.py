@@ -5,28 +5,16 @@ contradict any claim about which server is faster.
 """
 import csv
 import io
-import re
-import textwrap
 from typing import Any, NamedTuple, Sequence, Union
 
 from queries.loads import LOADS
+from report_text import (MARGIN, OWN, PEERS, SINGLE, TITLES, WRITE_TITLES, Block, Contest, Table, caption, extremes,
+                         listed, markdown, marked, ms, number, ranked, rate, replaced, score, with_headline,
+                         with_section)
+from report_tsbs import TSBS, Tsbs
 
-BEGIN = "<!-- tests/bench/report.py writes from here. -->"
-END = "<!-- tests/bench/report.py writes up to here. -->"
-COLUMNS = 120
-MARGIN = 1.1  # Figures that differ by a smaller factor are a tie.
 LOSSES_SHOWN = 5
 OPTIONS = "Options of `millrace-loadgen`"
-
-Table = list[list[str]]  # The first row is the header.
-Block = Union[str, Table]  # A heading, a paragraph or a table.
-
-
-class Peer(NamedTuple):
-    title: str
-    program: str
-    version_flag: str
-    acknowledges: str = ""  # Only for those that take timed writes.
 
 
 class Workload(NamedTuple):
@@ -39,16 +27,6 @@ class Recording(NamedTuple):
     source: str
 
 
-OWN = "millrace"
-SINGLE = "millrace-single"  # One node, in the sections on writes. It takes part in no comparison.
-PEERS = {
-    "victoria": Peer("VictoriaMetrics", "victoria-metrics", "--version", "from memory, before any fsync"),
-    "influxdb": Peer("InfluxDB", "influxd", "version", "after an fsync on its one node"),
-    "mosquitto": Peer("mosquitto", "mosquitto", "-h", "without storing the message, which has no subscriber"),
-    "prometheus": Peer("Prometheus", "prometheus", "--version"),
-    "duckdb": Peer("DuckDB", "duckdb", "--version"),
-}
-TITLES = {OWN: "Millrace", **{name: peer.title for name, peer in PEERS.items()}}
 QUERY_PEERS = ("victoria", "prometheus", "influxdb", "duckdb")
 
 POSTS = "--protocol http --connections 4 --batch 1000"
@@ -58,7 +36,11 @@ REMOTE = "--protocol remote-write --workload metrics --batch 1000"
 LINES = "--protocol http --connections 1 --batch 1000 --rate 20000"
 DURING_FAULTS = "--rate 5000 --batch 50 --series 1000"
 QUIET = "--protocol mqtt --workload devices --connections 200 --rate 200"
-TRANSACTIONS, SHAPES = "transactions", "shapes"  # Each can be measured and replaced by itself.
+TRANSACTIONS, SHAPES, MIXED = "transactions", "shapes", "mixed"  # Each can be measured and replaced by itself.
+WITH_QUERIES = "--benchmark --queries 30"
+MIXED_LOADS = [Workload("100,000 a second", "--rate 100000"), Workload("1,200,000 a second", "--rate 1200000"),
+               Workload("as fast as possible", "")]
+QUERY_KINDS = "latest", "chart", "overview"
 
 # By section: its peers and its workloads.
 WRITES: dict[str, tuple[Sequence[str], list[Workload]]] = {
@@ -66,16 +48,16 @@ WRITES: dict[str, tuple[Sequence[str], list[Workload]]] = {
                         Workload("The same on all nodes", "--benchmark --placement spread"),
                         Workload("The same, 100 in each write", "--benchmark --batch 100"),
                         Workload("`millrace_messages_send()`", "--benchmark --protocol library-messages"),
-                        Workload("MQTT, 1,000 in flight", "--benchmark --protocol mqtt"),
+                        Workload("The benchmark over MQTT", "--benchmark --protocol mqtt"),
                         Workload("Native messages, one in flight", "--benchmark --in-flight 1"),
                         Workload("C library, batches of ten fields", "--workload rows")]),
     "http": (("victoria", "influxdb"), [
         Workload("HTTP, ten-field batches", f"{POSTS} --workload rows --series 1000"),
         Workload("HTTP, one-field batches", f"{POSTS} --workload sensors --series 10000"),
         Workload("HTTP, single lines", "--protocol http --connections 64 --workload single --series 1000")]),
-    "mqtt": (("mosquitto",), [Workload("MQTT, 1,000 in flight", f"{DEVICES} --in-flight 1000"),
-                              Workload("MQTT, 20 in flight", f"{DEVICES} --in-flight 20"),
-                              Workload("MQTT, one in flight", DEVICES)]),
+    "mqtt": (("mosquitto",), [Workload("MQTT devices, 1,000 in flight", f"{DEVICES} --in-flight 1000"),
+                              Workload("MQTT devices, 20 in flight", f"{DEVICES} --in-flight 20"),
+                              Workload("MQTT devices, one in flight", DEVICES)]),
     SHAPES: (("victoria",), [
         Workload("50 metrics, 4 connections", f"{REMOTE} --connections 4 --metrics 50 --series 8000"),
         Workload("50 metrics, 48 connections", f"{REMOTE} --connections 48 --metrics 50 --series 48000"),
@@ -102,76 +84,7 @@ RECORDINGS = {
 }
 
 
-# ---- Text ------------------------------------------------------------------------------------------------------------
-
-
-def number(value: float) -> str:
-    """Three significant digits at most, and never an exponent."""
-    rounded = float(f"{value:.3g}")
-    return f"{rounded:,.0f}" if rounded >= 100 else f"{rounded:.3f}".rstrip("0").rstrip(".")
-
-
-def rate(value: float) -> str:
-    rounded = float(f"{value:.3g}")
-    for size, prefix in ((1e6, "M"), (1e3, "k")):
-        if rounded >= size:
-            return f"{number(rounded / size)} {prefix}/s"
-    return f"{number(rounded)}/s"
-
-
-def ms(value: float) -> str:
-    return f"{number(value)} ms"
-
-
-def listed(items: Sequence[str]) -> str:
-    return " and ".join(filter(None, [", ".join(items[:-1]), *items[-1:]]))
-
-
-def marked(texts: dict[str, str], costs: dict[str, float]) -> dict[str, str]:
-    """The text of the server with the lowest cost becomes bold, unless another ties with it."""
-    best, *others = sorted(costs, key=costs.__getitem__)
-    return texts | ({best: f"**{texts[best]}**"} if others and costs[others[0]] > MARGIN * costs[best] else {})
-
-
-def markdown(blocks: Sequence[Block]) -> str:
-    def text_of(block: Block) -> str:
-        if not isinstance(block, str):
-            head, *rows = (f"| {' | '.join(row)} |" for row in block)
-            return "\n".join([head, "|---" * len(block[0]) + "|", *rows])
-        # A link, a piece of code or a duration stays on one line.
-        text = re.sub(r"\[.*?\]|`.*?`|\d m?s\b", lambda found: found[0].replace(" ", "\0"), " ".join(block.split()))
-        return textwrap.fill(text, COLUMNS, break_long_words=False, break_on_hyphens=False).replace("\0", " ")
-
-    return "\n\n".join(text_of(block) for block in blocks if block) + "\n"
-
-
-class Contest(NamedTuple):
-    """One workload, with the figure of each server as text, and as a cost, of which less is better."""
-    title: str
-    texts: dict[str, str]
-    costs: dict[str, float]
-
-    def rival(self) -> str:
-        return min((name for name in self.costs if name != OWN), key=self.costs.__getitem__)
-
-    def ratio(self) -> float:
-        """Above 1, the best peer is better than Millrace."""
-        return self.costs[OWN] / self.costs[self.rival()]
-
-    def row(self) -> list[str]:
-        rival = self.rival()
-        texts = marked(self.texts, {name: self.costs[name] for name in (OWN, rival)})
-        return [self.title, texts[OWN], f"{TITLES[rival]} {texts[rival]}"]
-
-
-def ranked(contests: Sequence[Contest]) -> list[Contest]:
-    """Those that have a peer, from Millrace's best to its worst."""
-    return sorted((contest for contest in contests if len(contest.costs) > 1), key=Contest.ratio)
-
-
-def extremes(contests: Sequence[Contest]) -> Table:
-    found = ranked(contests)
-    return [contest.row() for contest in found[:1] + found[1:][-1:]]
+# ---- Passages --------------------------------------------------------------------------------------------------------
 
 
 def rate_contests(figures: dict[str, Any]) -> list[Contest]:
@@ -185,11 +98,10 @@ def rate_contests(figures: dict[str, Any]) -> list[Contest]:
 
 def rate_tables(section: str, figures: dict[str, Any]) -> list[Block]:
     """The options of each workload, and then its results."""
-    names = {**TITLES, OWN: "Millrace, three nodes", SINGLE: "Millrace, one node"}
     rows = [["Workload", "Server", "Rows", "Values", "P99"]]
     for title, texts, costs in rate_contests(figures):
         for name, found in figures[title].items():
-            rows.append([title if name == OWN else "", names[name], rate(found["acknowledged_rows_per_s"]),
+            rows.append([title if name == OWN else "", WRITE_TITLES[name], rate(found["acknowledged_rows_per_s"]),
                          marked(texts, costs).get(name, rate(found["acknowledged_points_per_s"])),
                          ms(found["latency_us"]["p99"] / 1e3)])
     return [[["Workload", OPTIONS], *([title, f"`{flags}`"] for title, flags in WRITES[section][1])], rows]
@@ -200,15 +112,8 @@ def past_first_seal(section: str, seconds: int, warmup: int) -> tuple[int, int]:
     return (2 if section == TRANSACTIONS else 1) * seconds, seconds + warmup
 
 
-def replaced(text: str, pattern: str, passage: str, path: str) -> str:
-    text, count = re.subn(pattern, lambda _: passage, text, flags=re.DOTALL)
-    if count != 1:
-        raise SystemExit(f"{path} has {count} passages to replace instead of one: restore it, or measure it all.")
-    return text
-
-
 class Transactions:
-    """The passages on the section TRANSACTIONS. They name their own commit and machine."""
+    """The passages on the section TRANSACTIONS."""
 
     def __init__(self, setup: dict[str, Any], figures: dict[str, Any]) -> None:
         self.setup, self.figures = setup, figures
@@ -230,37 +135,32 @@ class Transactions:
         return [
             "## Transactions",
             f"""A transaction is a [message](../write/c-library.md#single-row-messages) of one row with one value, which
-            is acknowledged on its own after an fsync on two of three nodes. The target is {self.target} a second. These
-            figures are of commit {setup['commit']} (release {setup['release']}), on {setup['date']}, with
-            {setup['cores']} ({setup['processor']}). Each workload runs on a new site for {seconds} s, after a warm-up
-            of {warmup} s that outlasts the wait for the first seal. Every row is then read back. Only the column
-            *Rows on one node* is of a site without replicas.""",
-            self.table(),
+            is acknowledged on its own after an fsync on two of three nodes. The target is {self.target} a second. Each
+            workload runs on a new site for {seconds} s, after a warm-up of {warmup} s that outlasts the wait for the
+            first seal. Every row is then read back. Only the column *Rows on one node* is of a site without
+            replicas.""",
+            self.table(), caption(setup),
             """The load generator's own 64 connections send the messages to 10,000 series. They send binary rows, or the
             text that earlier releases take. They go to the leader, except with `--placement spread` and MQTT, where
             the followers forward two thirds of the rows. With one in flight, each message waits for a whole commit.
             `millrace_messages_send()` is called by one thread, with 32,000 in flight. The last workload is not made of
-            transactions: two clients send batches of 10,000 rows to 100,000 series, and each row has ten values.""",
-            """Each connection fills its window of 500 with one write. That gain is the generator's and not the site's.
-            The benchmark of release 0.13.0 sent 100 in each write, and used all nodes."""]
+            transactions: two clients send batches of 10,000 rows to 100,000 series, and each row has ten values."""]
 
     def headline(self) -> str:
         setup, found = self.setup, self.figures[HEADLINE.title][OWN]
-        return f"""The target is {self.target} transactions a second. A transaction is one row, acknowledged by itself
-            after an fsync on a quorum. At commit {setup['commit']}, three nodes that share {setup['cores']}
-            ({setup['processor']}) with their clients reach **{rate(found['acknowledged_rows_per_s'])}**, with TLS and
-            while they seal. `millrace-loadgen {HEADLINE.flags}` runs the same load on your site."""
+        return f"""- **{number(found['acknowledged_rows_per_s'] / 1e6)} million transactions a second**, on three nodes
+            that share {setup['cores']} ({setup['processor'].split(',')[0]}) with their clients. Each is one row over
+            TLS, acknowledged by itself after an fsync on a quorum. The target is {self.target}."""
 
     def page(self, text: str) -> str:
-        return replaced(text, r"(?<=\n)## Transactions\n.*?(?=\n## )", markdown(self.section()), "The benchmark page")
+        return with_section(text, self.section())
 
     def readme(self, text: str) -> str:
-        return replaced(text, rf"(?<={re.escape(BEGIN)}\n\n)The target is .*?\n(?=\n)", markdown([self.headline()]),
-                        "README.md")
+        return with_headline(text, "transactions a second", self.headline())
 
 
 class Shapes:
-    """The passage on the section SHAPES. It names its own commit and machine."""
+    """The passage on the section SHAPES."""
 
     def __init__(self, setup: dict[str, Any], figures: dict[str, Any]) -> None:
         self.setup, self.figures = setup, figures
@@ -277,32 +177,65 @@ class Shapes:
         peer = f", beside VictoriaMetrics {setup['peers']['victoria']}" if "victoria" in setup["peers"] else ""
         return [
             "## Many tables and sparse rows",
-            f"""These figures are of commit {setup['commit']} (release {setup['release']}), on {setup['date']}, with
-            {setup['cores']} ({setup['processor']}){peer}.""",
-            """Prometheus sends one sample for each series, and each metric is a table. These are requests of 1,000
-            samples by remote write, measured like the [other writes](#writes-beside-other-servers).""",
-            *rate_tables(SHAPES, self.figures["rates"]),
+            f"""Prometheus sends one sample for each series, and each metric is a table. These are requests of 1,000
+            samples by remote write, measured like the [other writes](#writes-beside-other-servers){peer}.""",
+            *rate_tables(SHAPES, self.figures["rates"]), caption(setup),
             f"""A PLC reports only the few of its values that have changed. Each of these loads posts lines to a new
             site for {setup['seconds']} s, with `{LINES}` and the options below, and the shards then seal.
             The table gives the cost of one value: its bytes in the segments of one node, and the CPU time of all three
             nodes.""",
-            self.sparse_table()]
+            self.sparse_table(), caption(setup)]
 
     def page(self, text: str) -> str:
-        return replaced(text, r"(?<=\n)## Many tables and sparse rows\n.*?(?=\n## )", markdown(self.section()),
-                        "The benchmark page")
+        return with_section(text, self.section())
 
     def readme(self, text: str) -> str:
         return text
 
 
-ALONE: dict[str, Union[type[Transactions], type[Shapes]]] = {TRANSACTIONS: Transactions, SHAPES: Shapes}
+class Mixed:
+    """The passage on the section MIXED."""
+
+    def __init__(self, setup: dict[str, Any], figures: dict[str, Any]) -> None:
+        self.setup, self.figures = setup, figures
+
+    def table(self) -> Table:
+        def latencies(found: dict[str, Any]) -> str:
+            return f"{number(found['p50'] / 1e3)} / {ms(found['p99'] / 1e3)}" if found["p50"] is not None else "none"
+
+        rows = [["Writes", "Rows", "P99 of writes", *(f"`{kind}`" for kind in QUERY_KINDS), "Failed queries"]]
+        for title, _ in MIXED_LOADS:
+            found = self.figures[title]
+            rows.append([title, rate(found["acknowledged_rows_per_s"]), ms(found["latency_us"]["p99"] / 1e3),
+                         *(latencies(found["queries"][kind]["latency_us"]) for kind in QUERY_KINDS),
+                         str(found["queries"]["errors"])])
+        return rows
+
+    def section(self) -> list[Block]:
+        seconds, warmup = past_first_seal(TRANSACTIONS, self.setup["seconds"], self.setup["warmup"])
+        return [
+            "## Queries under write load",
+            f"""Three nodes take [transactions](#transactions) for {seconds} s, after a warm-up of {warmup} s. Meanwhile
+            they answer 30 [queries](../operate/load-testing.md#run-queries-beside-the-writes) a second about the rows
+            that are arriving. The table gives their P50 and P99, from the time at which a query was due. The load
+            generator has the options `{WITH_QUERIES}`, and `--rate`.""",
+            self.table(), caption(self.setup)]
+
+    def page(self, text: str) -> str:
+        return with_section(text, self.section())
+
+    def readme(self, text: str) -> str:
+        return text
+
+
+ALONE: dict[str, Union[type[Transactions], type[Tsbs], type[Shapes], type[Mixed]]] = {
+    TRANSACTIONS: Transactions, TSBS: Tsbs, SHAPES: Shapes, MIXED: Mixed}
 
 
 class Report:
     def __init__(self, setup: dict[str, Any], figures: dict[str, Any]) -> None:
         self.setup, self.figures = setup, figures
-        self.transactions = Transactions(setup, figures[TRANSACTIONS])
+        self.alone = {name: passage(setup, figures[name]) for name, passage in ALONE.items()}
         self.queries = {(load, name): servers for load in LOADS for name, servers in figures[load].items()}
 
     # ---- Figures -----------------------------------------------------------------------------------------------------
@@ -325,15 +258,9 @@ class Report:
             contests.append(Contest(recording, {name: f"{size:.2f}" for name, size in sizes.items()}, sizes))
         return contests
 
-    @staticmethod
-    def score(ratios: Sequence[float]) -> tuple[int, int, int]:
-        """How many Millrace won, tied and lost."""
-        won, lost = sum(ratio * MARGIN < 1 for ratio in ratios), sum(ratio > MARGIN for ratio in ratios)
-        return won, len(ratios) - won - lost, lost
-
     def score_against(self, peer: str, key: str) -> list[str]:
-        return list(map(str, self.score([servers[OWN][key] / servers[peer][key]
-                                         for servers in self.queries.values() if peer in servers])))
+        return list(map(str, score([servers[OWN][key] / servers[peer][key]
+                                    for servers in self.queries.values() if peer in servers])))
 
     # ---- Sections ----------------------------------------------------------------------------------------------------
 
@@ -342,9 +269,8 @@ class Report:
         missing = [peer.title for name, peer in PEERS.items() if name not in setup["peers"]]
         return [
             "# Benchmarks",
-            f"""`tests/bench/report.py` generated this page from the release build of commit {setup['commit']} (release
-            {setup['release']}) on {setup['date']}, except where a section names another. The machine has
-            {setup['cores']} ({setup['processor']}), {setup['memory']} of memory, {setup['file_system']} and
+            f"""`tests/bench/report.py` generated this page from the release build of {setup['release']}. The CPU and
+            the commit stand below each table. The machine has {setup['memory']} of memory, {setup['file_system']} and
             {setup['system']}. All nodes and the load generator share it, so no figure includes a network. To measure
             your own hardware, see [Load testing](../operate/load-testing.md).""",
             f"""Millrace runs as a site from `millrace init`, with default settings. Its clients use TLS, verify the
@@ -371,10 +297,10 @@ class Report:
                if PEERS[name].acknowledges)],
             "### HTTP",
             "All servers receive the same line protocol.",
-            *rate_tables("http", self.figures["http"]),
+            *rate_tables("http", self.figures["http"]), caption(self.setup),
             "### MQTT",
             "64 devices publish JSON with one value and a timestamp, with QoS 1.",
-            *rate_tables("mqtt", self.figures["mqtt"])]
+            *rate_tables("mqtt", self.figures["mqtt"]), caption(self.setup)]
 
     def failover(self) -> list[Block]:
         return [
@@ -385,7 +311,8 @@ class Report:
             time at which the row was due, and every row must be read back. The load generator has the options
             `{DURING_FAULTS}`.""",
             [["Fault", "Longest wait of a write"],
-             *([title, ms(self.figures["failover"][fault])] for fault, title in FAULTS.items())]]
+             *([title, ms(self.figures["failover"][fault])] for fault, title in FAULTS.items())],
+            caption(self.setup)]
 
     def quiet_site(self) -> list[Block]:
         found = self.figures["quiet"]
@@ -397,7 +324,8 @@ class Report:
             [shared commit](../operate/sizing.md#flash-storage). The load generator has the options `{QUIET}`.""",
             [["Written a day", "Share of a core", "Memory", "P50", "P99"],
              [f"{number(found['gb_per_day'])} GB", f"{number(found['cpu_percent'])}%",
-              f"{number(found['memory_mib'])} MiB", *(ms(found["latency_us"][key] / 1e3) for key in ("p50", "p99"))]]]
+              f"{number(found['memory_mib'])} MiB", *(ms(found["latency_us"][key] / 1e3) for key in ("p50", "p99"))]],
+            caption(self.setup)]
 
     def query_loads(self) -> Table:
         scale = self.setup["scale"]
@@ -415,7 +343,7 @@ class Report:
 
     def query_times(self) -> list[Block]:
         contests = ranked(self.query_contests())
-        won, tied, lost = self.score([contest.ratio() for contest in contests])
+        won, tied, lost = score([contest.ratio() for contest in contests])
         return [
             "## Queries",
             f"""One node of each server answers {len(self.queries)} queries, in InfluxQL, PromQL or SQL. A peer runs
@@ -434,7 +362,8 @@ class Report:
             f"""Against the fastest peer of each query, Millrace won {won}, tied {tied} and lost {lost} by elapsed time.
             These are its worst ratios, followed by its best. [benchmarks.csv](benchmarks.csv) has every query.""",
             [["Query", "Millrace", "Fastest peer"],
-             *(contest.row() for contest in contests[:0:-1][:LOSSES_SHOWN] + contests[:1])]]
+             *(contest.row() for contest in contests[:0:-1][:LOSSES_SHOWN] + contests[:1])],
+            caption(self.setup)]
 
     def disk_table(self) -> Table:
         servers = [OWN, *self.present(("victoria", "duckdb"))]
@@ -458,7 +387,7 @@ class Report:
             "## Disk space",
             """The table gives bytes per value and replica, including timestamps, for nine public recordings. They
             belong to their authors, and are not part of Millrace. Its encodings were designed with the first seven.""",
-            self.disk_table(),
+            self.disk_table(), caption(self.setup),
             f"""All values are written as floats. The databases are measured after their merges, without logs and the
             index of series. DuckDB writes one Parquet file with zstd for each recording, in the smaller of the format's
             two versions. The number of values that were not read back bit for bit is {self.changed_values()}.""",
@@ -470,9 +399,9 @@ class Report:
             day then takes more than the table shows."""]
 
     def page(self) -> str:
-        return markdown([*self.environment(), *self.transactions.section(), *self.writes(),
-                         *Shapes(self.setup, self.figures[SHAPES]).section(), *self.failover(), *self.quiet_site(),
-                         *self.query_times(), *self.disk_space()])
+        first, tsbs, shapes, mixed = (self.alone[name].section() for name in (TRANSACTIONS, TSBS, SHAPES, MIXED))
+        return markdown([*self.environment(), *first, *tsbs, *self.writes(), *shapes, *self.failover(),
+                         *self.quiet_site(), *self.query_times(), *mixed, *self.disk_space()])
 
     def queries_csv(self) -> str:
         text = io.StringIO()
@@ -487,26 +416,28 @@ class Report:
     def summary(self) -> Table:
         """Each comparison shows Millrace's best and worst ratio, so no choice of rows can hide a loss."""
         queries = ranked(self.query_contests())
-        won, _, lost = self.score([contest.ratio() for contest in queries])
+        won, _, lost = score([contest.ratio() for contest in queries])
         rows = [["Workload", "Millrace", "Best peer"],
                 *extremes(rate_contests(self.figures["http"])), *extremes(rate_contests(self.figures["mqtt"]))]
         if queries:
             rows += [[f"{len(self.queries)} queries, one node", f"faster in {won}", f"faster in {lost}"],
-                     queries[-1]._replace(title="Worst query").row()]
-        if sizes := sorted(self.disk_contests(), key=lambda contest: contest.costs[OWN]):
-            rows.append(["Bytes per recorded value", f"{sizes[0].texts[OWN]} to {sizes[-1].texts[OWN]}", ""])
+                     queries[-1]._replace(title="The query with the worst ratio").row()]
+        if contests := self.disk_contests():
+            peer = f"VictoriaMetrics {self.sizes('victoria')}" if "victoria" in contests[0].costs else ""
+            rows.append(["Bytes per recorded value", self.sizes(OWN), peer])
         return rows
 
+    def sizes(self, server: str) -> str:
+        contests = sorted(self.disk_contests(), key=lambda contest: contest.costs[server])
+        return f"{contests[0].texts[server]} to {contests[-1].texts[server]}"
+
     def readme(self, text: str) -> str:
-        """Replace what stands between the two markers."""
-        if text.count(BEGIN) != 1 or text.count(END) != 1:
-            raise SystemExit(f"README.md needs each of these lines once:\n{BEGIN}\n{END}")
+        for passage in self.alone.values():
+            text = passage.readme(text)
         table = markdown([
-            self.transactions.headline(),
-            f"""In the [benchmarks](docs/reference/benchmarks.md) of commit {self.setup['commit']}, three nodes and
-            their clients share {self.setup['cores']}, with TLS and an fsync on a quorum. The peers are
-            {self.versions()}, each on one node without TLS. VictoriaMetrics and mosquitto acknowledge without an fsync.
-            Rates count values, so ten-field batches have a tenth as many rows. For HTTP and MQTT, the table shows
-            Millrace's best and worst comparison.""",
+            f"""In the [benchmarks](docs/reference/benchmarks.md), three nodes with TLS and their clients share
+            {self.setup['cores']} ({self.setup['processor'].split(',')[0]}). Each peer is one node without TLS, and
+            VictoriaMetrics and mosquitto acknowledge without an fsync. Rates count values. For HTTP and MQTT, the
+            table shows Millrace's best and worst comparison.""",
             self.summary()])
-        return f"{text[:text.index(BEGIN)]}{BEGIN}\n\n{table}\n{text[text.index(END):]}"
+        return replaced(text, r"(?<=\n)In the \[benchmarks\].*?(?=\n<!--)", table, "README.md")

@@ -14,7 +14,8 @@ from typing import Any
 
 from queries.loads import Load, Query, batched
 from queries.servers import DuckDB, Millrace, Request, Server, VictoriaMetrics
-from report_page import OWN, RECORDINGS
+from report_page import RECORDINGS
+from report_text import OWN
 
 from .servers import Plan, installed, new_server
 

@@ -7,16 +7,19 @@ import signal
 from typing import Any, Callable
 
 from queries.loads import LOADS
-from report_page import SHAPES, WRITES
+from report_page import MIXED, SHAPES, WRITES
+from report_tsbs import TSBS
 
 from .disk import disk
 from .query_times import query_times
 from .servers import Plan
-from .writes import failover, quiet, rates, shapes
+from .tsbs import tsbs
+from .writes import failover, mixed, quiet, rates, shapes
 
 SECTIONS: dict[str, Callable[[Plan], dict[str, Any]]] = {
-    **{name: functools.partial(rates, name) for name in WRITES}, SHAPES: shapes, "failover": failover,
-    "quiet": quiet, **{name: functools.partial(query_times, name) for name in LOADS}, "disk": disk}
+    **{name: functools.partial(rates, name) for name in WRITES}, SHAPES: shapes, TSBS: tsbs, MIXED: mixed,
+    "failover": failover, "quiet": quiet, "disk": disk,
+    **{name: functools.partial(query_times, name) for name in LOADS}}
 
 
 def main() -> None:

@@ -12,7 +12,8 @@ from typing import Any
 
 from queries.loads import LOADS, Load, Query
 from queries.servers import Digest, InfluxDB, Server
-from report_page import OWN, QUERY_PEERS
+from report_page import QUERY_PEERS
+from report_text import OWN
 
 from .servers import Plan, installed, new_server
 

@@ -11,7 +11,7 @@ from bench_ingest import Site
 from harness import must
 from harness.managed import strict_context
 from queries.servers import SERVERS, Millrace, Server
-from report_page import OWN, PEERS
+from report_text import OWN, PEERS
 
 
 class Plan(NamedTuple):

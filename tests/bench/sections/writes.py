@@ -15,7 +15,9 @@ from bench_mqtt import mosquitto
 from harness import TIMEOUT, must, run, wait_until
 from peers.usage import memory_mib, usage_of
 from queries.servers import Request, Server
-from report_page import DURING_FAULTS, FAULTS, LINES, OWN, QUIET, SHAPES, SINGLE, SPARSE, WRITES, past_first_seal
+from report_page import (DURING_FAULTS, FAULTS, LINES, MIXED_LOADS, QUIET, SHAPES, SPARSE, TRANSACTIONS, WITH_QUERIES,
+                         WRITES, past_first_seal)
+from report_text import OWN, SINGLE
 
 from .servers import Plan, installed, managed_site, new_server
 
@@ -71,6 +73,12 @@ def rates(section: str, plan: Plan) -> Figures:
     plan = plan._replace(seconds=seconds, warmup=warmup)
     return {workload.title: {name: rate_of(plan, name, workload.flags) for name in (OWN, SINGLE, *installed(*peers))}
             for workload in workloads}
+
+
+def mixed(plan: Plan) -> Figures:
+    seconds, warmup = past_first_seal(TRANSACTIONS, plan.seconds, plan.warmup)
+    plan = plan._replace(seconds=seconds, warmup=warmup)
+    return {title: rate_of(plan, OWN, f"{WITH_QUERIES} {flags}") for title, flags in MIXED_LOADS}
 
 
 def sparse_cost(plan: Plan, flags: str) -> Figures:

@@ -6,8 +6,8 @@ import pytest
 import check_figures
 from harness import ROOT
 
-SETUP = {"commit": "0123abcd", "release": "9.9.9", "date": "2030-01-01", "cores": "7 cores", "processor": "Chip 3000",
-         "seconds": 10, "warmup": 2}
+SETUP = {"commit": "0123abcd", "release": "9.9.9", "date": "2030-01-01", "cores": "7 cores", "scale": 3,
+         "processor": "Chip 3000, model 9", "seconds": 10, "warmup": 2}
 SUMMARY = {"acknowledged_rows_per_s": 1_234_567, "slowest_second_rows_per_s": 777_000, "target_rows_per_s": 1_200_000,
            "acknowledged_points_per_s": 2_469_134, "latency_us": {"p99": 55_000, "max": 99_000}}
 
@@ -24,12 +24,13 @@ def test_only_the_passages_on_transactions_change(passages, tmp_path):
     old_page, old_readme = (ROOT / check_figures.PAGE).read_text(), (ROOT / "README.md").read_text()
     page, readme = passages.page(old_page), passages.readme(old_readme)
     assert (passages.page(page), passages.readme(readme)) == (page, readme)
-    for old, new, start, end in ((old_page, page, "## Transactions", "## Writes"),
-                                 (old_readme, readme, "The target is", "In the [benchmarks]")):
+    for old, new, start, end in ((old_page, page, "## Transactions", "## TSBS"),
+                                 (old_readme, readme, "\n- **", "- **In [TSBS]")):
         assert (old.split(start)[0], old.split(end)[1]) == (new.split(start)[0], new.split(end)[1])
     assert "| `millrace_messages_send()` | 1.23 M/s | 2.47 M/s | 777 k/s | 55 ms | 99 ms | 3 M/s | `--benchmark" in page
     assert "for 20 s, after a warm-up of 12 s" in " ".join(page.split())
-    for words in "1.2 million", "**1.23 M/s**", "7 cores (Chip 3000)", "`millrace-loadgen --benchmark`":
+    assert "*7 cores (Chip 3000, model 9); commit 0123abcd, on 2030-01-01.*" in page
+    for words in "The target is 1.2 million.", "**1.23 million transactions a second**", "7 cores (Chip 3000)":
         assert words in " ".join(readme.split())
     (tmp_path / check_figures.PAGE).parent.mkdir(parents=True)
     (tmp_path / check_figures.PAGE).write_text(page)
@@ -53,6 +54,25 @@ def test_only_the_passage_on_many_tables_changes(passages):
             "|  | VictoriaMetrics | 1.23 M/s | **4 M/s** | 55 ms |\n") in new
     assert "| 500 metrics, 4 connections | `--protocol remote-write " in new
     assert "| One of 5,000 fields | 5.5 | 2.5 µs |" in new
+
+
+def test_the_passages_on_tsbs_name_each_loss(passages):
+    page = importlib.import_module("report_tsbs")
+
+    def server(rate, times, queries=page.QUERIES):
+        return {"values_per_s": rate, "cpu_ns": 50, "build": "built", "queries": dict.fromkeys(queries, 2) | times}
+
+    promql = [query for query in page.QUERIES if query not in page.WITHOUT_PROMQL]
+    tsbs = page.Tsbs({**SETUP, "peers": {"victoria": "1.2.3"}}, {"version": "abcd0123", "servers": {
+        page.SINGLE: server(6e6, {"cpu-max-all-1": 1, "cpu-max-all-8": 3}), page.OWN: server(2e6, {}),
+        "victoria": server(4e6, {}, promql)}})
+    text = " ".join(tsbs.page((ROOT / check_figures.PAGE).read_text()).split())
+    assert "| `cpu-max-all-8` | 200 | 3 ms | 2 ms | **2 ms** |" in text
+    assert "| `lastpoint` | 10 | 2 ms | 2 ms | |" in text
+    assert "One node wins 1 of the queries, with 10 tied and 1 lost: `cpu-max-all-8`." in text
+    readme = " ".join(tsbs.readme((ROOT / "README.md").read_text()).split())
+    assert "1.5 times as fast as VictoriaMetrics**, and three nodes 0.5 times" in readme
+    assert "faster in 1 of the queries that both run, level in 10, and slower in 1." in readme
 
 
 def test_a_page_without_the_passage_is_an_error(passages):
