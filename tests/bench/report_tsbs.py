@@ -80,13 +80,13 @@ class Tsbs:
             {peers}. Each is one node without TLS, and VictoriaMetrics has no cache of results. All of Millrace's
             three nodes share the cores with the client.""",
             f"""The data has the options `{DATA} --scale={count}`. The loaders have `{LOAD}`, and send the same
-            uncompressed lines. With three nodes, each worker sends to another. Afterward, the stored values are
-            counted. CPU time is that of the server, until its merges have ended.""",
+            uncompressed lines. With three nodes, one worker sends to the leader and one to a follower.
+            Afterward, the stored values are counted. CPU time is that of all nodes, until their merges have ended.""",
             self.load_table(), caption(self.setup),
             f"""The queries then run one at a time (`{QUERY} --burn-in={BURN_IN}`), and the table gives their medians.
-            With three nodes, they go to a follower. Bold figures compare one node with the peers. The suite has no
-            PromQL for four types. It does not check responses, so the first of each type is compared between Millrace
-            and InfluxDB, and must not be empty in VictoriaMetrics.""",
+            With three nodes, they go to a follower, which adds a hop. Bold figures compare one node with the peers.
+            The suite has no PromQL for four types. It does not check responses, so the first of each type is compared
+            between Millrace and InfluxDB, and must not be empty in VictoriaMetrics.""",
             self.query_table(), caption(self.setup), *map(self.verdict, self.peers)]
 
     def page(self, text: str) -> str:
@@ -96,7 +96,8 @@ class Tsbs:
         if not self.peers:
             return text
         peer = self.peers[0]
-        won, tied, lost = self.score(SINGLE, peer)
+        (won, _, lost), (three_won, _, three_lost) = self.score(SINGLE, peer), self.score(OWN, peer)
         return with_headline(text, "TSBS", f"""- **In [TSBS](docs/reference/benchmarks.md#tsbs), one node loads
             {self.speedup(SINGLE, peer)} times as fast as {TITLES[peer]}**, and three nodes {self.speedup(OWN, peer)}
-            times. One node is faster in {won} of the queries that both run, level in {tied}, and slower in {lost}.""")
+            times. Of the {len(self.servers[peer]['queries'])} queries that both run, one node wins {won} and loses
+            {lost}; three nodes win {three_won} and lose {three_lost}.""")

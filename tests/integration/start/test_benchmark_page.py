@@ -72,7 +72,7 @@ def test_the_passages_on_tsbs_name_each_loss(passages):
     assert "One node wins 1 of the queries, with 10 tied and 1 lost: `cpu-max-all-8`." in text
     readme = " ".join(tsbs.readme((ROOT / "README.md").read_text()).split())
     assert "1.5 times as fast as VictoriaMetrics**, and three nodes 0.5 times" in readme
-    assert "faster in 1 of the queries that both run, level in 10, and slower in 1." in readme
+    assert "Of the 12 queries that both run, one node wins 1 and loses 1; three nodes win 0 and lose 0." in readme
 
 
 def test_a_page_without_the_passage_is_an_error(passages):
