@@ -44,6 +44,7 @@ COLLISIONS: list[tuple[str, str, str, dict[str, str]]] = [
     ("functions", "static int f(void)\n{\n    return 1;\n}", "static int f(void) { return 2; }", {}),
     ("a function of the C library", "static int link(void) { return 1; }", "void b(void) { link(0, 0); }", {}),
     ("a system header", "static int pause;", "#include <unistd.h>", {}),
+    ("a header of the kernel", "#include <linux/tcp.h>", "#include <netinet/tcp.h>", {}),
     ("enumerators", "enum { A, N = 1 };", "enum e { N };", {}),
     ("structures", "struct s { int a; };", "struct s { long a; };", {}),
     ("a macro and a member", "#define size 1", "int b(void) { return s.size; }", {}),

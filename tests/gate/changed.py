@@ -9,7 +9,7 @@ import subprocess
 
 from . import affected
 from .runner import Step
-from .stages import (FIRST_AND_PREVIOUS, FOR_GATE, IN_GATE, LINT, QUICK_FILES, QUICK_IN_GATE, STYLE_OF_BUILD,
+from .stages import (FIRST_AND_PREVIOUS, FOR_GATE, GROUPS, IN_GATE, LINT, QUICK_FILES, QUICK_IN_GATE, STYLE_OF_BUILD,
                      STYLE_OF_SOURCES, clusters, unit)
 from .steps import CORES
 
@@ -60,7 +60,7 @@ def steps_for(paths: list[str]) -> list[Step]:
     steps += cluster_step("changed-clusters", tests - edited, IN_GATE)
     steps += cluster_step("edited-clusters", edited, "")  # Also their tests that only a sweep runs.
     if has(COMPILED):
-        steps += [QUICK_IN_GATE[1], unit("checked")]
+        steps += [QUICK_IN_GATE[1], unit("checked"), GROUPS]
     if has(rf"{COMPILED}|^docs/reference|^tests/check_"):
         steps.append(STYLE_OF_BUILD)
     return steps

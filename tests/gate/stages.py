@@ -77,13 +77,14 @@ LIBRARY = [ctest("asan-library", ASAN_ALL, "-L unit -E '^unit[.]'", lane=Lane.ID
            ctest("checked-allocator", build("checked"), "-R '^allocator[.]'", lane=Lane.IDLE)]
 STYLE_OF_BUILD = ctest("checked-style", build("checked"), f"-L style -E '^style.({'|'.join(SOURCE_CHECKS)})$'",
                        lane=Lane.IDLE, purposes="test")
+GROUPS = Step("style-groups", "tests/support/compile_groups.sh", purposes="quick", lane=Lane.IDLE)
 SIMULATORS = ctest("checked-sim", build("checked", "simulators", Lane.IDLE), "-L sim -E '^sim.default$'",
                    environment="SIM_PERCENT=${SIM_PERCENT:-10}", lane=Lane.IDLE)
 REST = [
     every_feature("checked", " ".join(f"--ignore {name}" for name in QUICK_FILES)),
     fleet("fleet-deploy", f"--short -m '{IN_GATE}'", CHECKED_PACKAGES, OF_CHECKED, wants=FIRST_AND_PREVIOUS),
     Step("checked-inspect", f"{OF_CHECKED} {INSPECT}", (CHECKED_PACKAGES,), purposes="inspect", lane=Lane.HOSTS),
-    STYLE_OF_BUILD, SIMULATORS, *LIBRARY, CORPORA]
+    STYLE_OF_BUILD, GROUPS, SIMULATORS, *LIBRARY, CORPORA]
 
 # ---- The sweep sanitizers ----
 

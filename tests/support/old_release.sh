@@ -44,7 +44,7 @@ if [ ! -d "$uplot" ]; then
 fi
 cmake -G Ninja --no-warn-unused-cli -S "$old/source" -B "$old" -D CMAKE_BUILD_TYPE=Debug -D CMAKE_C_FLAGS_DEBUG=-w \
     -D CMAKE_PREFIX_PATH="$deps" -D CMAKE_C_STANDARD_INCLUDE_DIRECTORIES="$deps/include" -D UPLOT_DIR="$uplot" \
-    -D BUILD_TESTING=OFF -D CMAKE_C_COMPILER_LAUNCHER="$(command -v ccache || true)"
+    -D BUILD_TESTING=OFF -D UNITY=ON -D CMAKE_C_COMPILER_LAUNCHER="$(command -v ccache || true)"
 set -- millraced millrace_cli millrace-loadgen
 if grep -q millrace-gateway "$old/source/CMakeLists.txt"; then set -- "$@" millrace-gateway; fi
 cmake --build "$old" --target "$@"

@@ -10,7 +10,7 @@ Joined files share their static names and macros. Two static functions of one na
 variables silently become one, and a macro silently changes the files after its own. So files are joined only if each
 name that one of them defines, itself or in a header, is either unknown to the other or comes from the same header.
 A file stays alone if its names cannot be seen without a preprocessor, or if it reuses a name of a system header that
-any source of its line includes.
+any source of its line includes. So does one with a header of the kernel, which may repeat the C library's structures.
 """
 import functools
 import os
@@ -118,7 +118,9 @@ def read(root: str, path: str) -> File:
         is_opaque |= "##" in code or re.search("pragma|(define|undef).*include", kinds) is not None
     includes = [os.path.normpath(found) for name in INCLUDE.findall(text)
                 for found in (f"{os.path.dirname(path)}/{name}", f"{root}/{name}") if os.path.isfile(found)]
-    return File(defined, defined | mentioned, includes, SYSTEM_INCLUDE.findall(code),
+    system_includes = SYSTEM_INCLUDE.findall(code)
+    is_opaque |= any(name.startswith("<linux/") for name in system_includes)
+    return File(defined, defined | mentioned, includes, system_includes,
                 is_opaque or any(not file.endswith(".h") for file in includes))
 
 
