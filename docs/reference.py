@@ -3,6 +3,7 @@
 
     docs/reference.py build/dev/bin             write them
     docs/reference.py build/dev/bin --check     write nothing; name what is stale; 1 if anything is
+    docs/reference.py --links                   check only the links, which needs no programs
     docs/reference.py --self-test               show that --check finds each kind of fault
 
 A part stands between two comments in its page, and everything outside of them is written by hand:
@@ -251,7 +252,11 @@ def faults_of(page: pathlib.Path, reference: Reference, others: str) -> typing.I
     if renew(text, reference) != text:
         yield "its reference is stale: run docs/reference.py build/dev/bin"
     yield from unknown_names(text, reference, others)
-    for target, heading in LINK.findall(text):
+    yield from dead_links(page)
+
+
+def dead_links(page: pathlib.Path) -> typing.Iterator[str]:
+    for target, heading in LINK.findall(page.read_text()):
         linked = page.parent / target if target else page
         if "://" in target:
             continue
@@ -259,6 +264,11 @@ def faults_of(page: pathlib.Path, reference: Reference, others: str) -> typing.I
             yield f"links to {target}, which is not there"
         elif heading and heading not in anchors(linked.read_text()):
             yield f"links to #{heading}, which is no heading of {linked.name}"
+
+
+def all_pages(root: pathlib.Path) -> list[pathlib.Path]:
+    return sorted([*root.glob("*.md"), *root.glob("docs/**/*.md"),
+                   *(page for top in SOURCE_FOLDERS for page in (root / top).rglob("README.md"))])
 
 
 def check(root: pathlib.Path, reference: Reference) -> list[str]:
@@ -269,8 +279,7 @@ def check(root: pathlib.Path, reference: Reference) -> list[str]:
     # The gateway has metrics of its own, most of them only while it has devices or uplinks.
     for path in root.glob("client/gateway/gateway_metrics.c"):
         others += " ".join(f"millrace_gateway_{name}" for name in re.findall(r'"([a-z_]+)"', path.read_text()))
-    pages = sorted([*root.glob("*.md"), *root.glob("docs/**/*.md"),
-                    *(page for top in SOURCE_FOLDERS for page in (root / top).rglob("README.md"))])
+    pages = all_pages(root)
     faults = [f"{page.relative_to(root)}: {fault}"
               for page in pages for fault in faults_of(page, reference, others)]
     found = {name for page in pages for _, name, _ in PART.findall(page.read_text())}
@@ -311,17 +320,22 @@ def self_test() -> int:
     return 1 if failures else 0
 
 
+def report(faults: list[str]) -> int:
+    print("\n".join([*faults, f"{len(faults)} faults"]))
+    return 1 if faults else 0
+
+
 def main(arguments: list[str]) -> int:
     if arguments == ["--self-test"]:
         return self_test()
+    if arguments == ["--links"]:
+        return report([f"{page.relative_to(ROOT)}: {fault}" for page in all_pages(ROOT) for fault in dead_links(page)])
     if len(arguments) not in (1, 2) or arguments[1:] not in ([], ["--check"]):
         print(__doc__, file=sys.stderr)
         return 2
     reference = read_programs(pathlib.Path(arguments[0]).resolve())
     if arguments[1:]:
-        faults = check(ROOT, reference)
-        print("\n".join([*faults, f"{len(faults)} faults"]))
-        return 1 if faults else 0
+        return report(check(ROOT, reference))
     for page in sorted(DOCS.glob("*/*.md")):
         text = page.read_text()
         if renew(text, reference) != text:

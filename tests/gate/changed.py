@@ -7,6 +7,8 @@ import re
 import shlex
 import subprocess
 
+from harness import ROOT
+
 from . import affected
 from .runner import Step
 from .stages import (FIRST_AND_PREVIOUS, FOR_GATE, GROUPS, IN_GATE, LINT, QUICK_FILES, QUICK_IN_GATE, STYLE_OF_BUILD,
@@ -21,13 +23,15 @@ NEEDED_FOR = {"style-format": rf"{C}|^\.clang-format$", "lint-clang-tidy": rf"{C
 # The unit tests and the simulator use neither the web UI nor any script.
 COMPILED = rf"{C}|CMake|\.cmake$|^tests/golden/"
 IN_QUICK_CLUSTERS = rf"{COMPILED}|^tests/(harness/|conftest\.py)"
+LINKS = Step("style-links", "/usr/bin/python3 docs/reference.py --links", purposes="style")
+FILES_SHOWN = 10
 
 
 def git(*arguments: str) -> list[str]:
     result = subprocess.run(["git", "-c", "core.quotePath=off", *arguments], capture_output=True, text=True)
     if result.returncode != 0:
         raise SystemExit(f"cannot tell what has changed: {result.stderr.strip()}\n"
-                         "Run this in a git clone, and set SINCE to a commit, or run ./check.sh instead.")
+                         "This needs a git clone, and in SINCE a commit or nothing. Otherwise, run ./check.sh.")
     return result.stdout.splitlines()
 
 
@@ -36,6 +40,11 @@ def changed_files() -> tuple[str, list[str]]:
     since = os.environ.get("SINCE") or ("HEAD" if git("status", "--porcelain") else "HEAD~1")
     return since, sorted({*git("diff", "--name-only", "--no-renames", since, "--"),
                           *git("ls-files", "--others", "--exclude-standard")})
+
+
+def is_generated(path: str) -> bool:
+    page = ROOT / path
+    return path.endswith(".md") and page.exists() and "\n<!-- reference: " in page.read_text()
 
 
 def cluster_step(name: str, tests: set[str], marks: str) -> list[Step]:
@@ -61,15 +70,19 @@ def steps_for(paths: list[str]) -> list[Step]:
     steps += cluster_step("edited-clusters", edited, "")  # Also their tests that only a sweep runs.
     if has(COMPILED):
         steps += [QUICK_IN_GATE[1], unit("checked"), GROUPS]
-    if has(rf"{COMPILED}|^docs/reference|^tests/check_"):
+    if has(rf"{COMPILED}|^docs/reference\.py|^tests/check_") or any(map(is_generated, paths)):
         steps.append(STYLE_OF_BUILD)
+    else:
+        steps.append(LINKS)
     return steps
 
 
 def steps() -> list[Step]:
     since, paths = changed_files()
     os.environ["SINCE"] = since  # For tests/lint.sh.
-    print(f"Files that differ from {since}: {len(paths)}.")
+    further = [f"and {len(paths) - FILES_SHOWN} more"] if len(paths) > FILES_SHOWN else []
+    print(f"Checking what differs from {since} (SINCE=COMMIT chooses another):", *paths[:FILES_SHOWN] or ["nothing"],
+          *further, sep="\n    ")
     if stages := sorted({affected.row_of(affected.STAGES, path) for path in paths if not path.endswith(".md")} - {""}):
         print("This does not check all that they affect. Also run: ./check.sh", *stages)
     return steps_for(paths)

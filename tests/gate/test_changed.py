@@ -36,7 +36,9 @@ def test_a_source_gets_the_quick_suite_and_the_tests_of_its_innermost_folder():
 
 
 def test_a_page_gets_only_the_style_checks_and_its_examples():
-    assert all(name.startswith("style-") for name in steps("docs/adr/raft.md", "node/write/README.md"))
+    found = steps("docs/reference/glossary.md", "node/write/README.md")
+    assert "style-links" in found and all(name.startswith("style-") for name in found)
+    assert "checked-style" in steps("docs/reference/settings.md")
     found = steps("docs/reference/connection-strings.md")
     assert "says[connection-strings]" in found["changed-clusters"] and QUICK_FILES[0] not in found["changed-clusters"]
     assert "checked-unit" not in found

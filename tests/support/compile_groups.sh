@@ -6,7 +6,7 @@ cd "$(dirname "$0")/../.."
 
 cmake --preset quick -B build/groups -D BUILD_TESTING=OFF -D CMAKE_C_COMPILER_LAUNCHER=
 cd build/groups
-ninja -t commands programs | sed -n 's/ -MD .* -c \(.*\/unity\/.*\)/ -fsyntax-only \1/p' >commands
-[ -s commands ] || { echo "The preset quick has no groups of files." >&2; exit 1; }
-sh -e commands
-echo "$(wc -l <commands) groups compile."
+ninja -t commands programs | sed -n 's/ -MD .* -c \(.*\/unity\/.*\)/ -fsyntax-only \1/p' >groups.sh
+[ -s groups.sh ] || { echo "The preset quick has no groups of files." >&2; exit 1; }
+sh -e groups.sh
+echo "$(wc -l <groups.sh) groups compile."
