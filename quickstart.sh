@@ -147,6 +147,9 @@ The nodes are still running. Open the web UI at http://127.0.0.1:$((port + 1))/,
 
 To stop the nodes and keep their data: $bin/millrace local down --dir $dir
 NEXT
+    if [ -z "${MILLRACE_BIN:-}" ] && grep -qs UPLOT_DIR-NOTFOUND build/release/CMakeCache.txt; then
+        echo "This web UI has no charts. To get them, stop the nodes, install npm, and run this again."
+    fi
 else
     cat <<NEXT
 ./quickstart.sh --keep       run this again, and leave the nodes and their web UI running

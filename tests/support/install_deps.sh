@@ -251,7 +251,8 @@ install_uplot() (
         echo "The chart library uPlot is needed, but $reason. See docs/internals/building.md." >&2
         exit 1
     fi
-    echo "warning: the web UI will have no charts, since they need uPlot and $reason." >&2
+    echo "warning: the web UI will have no charts, since they need uPlot and $reason." \
+        "To get them, install npm with access to its registry, and run this again." >&2
 )
 
 if ! command -v dpkg-query >/dev/null || ! command -v apt-get >/dev/null; then
