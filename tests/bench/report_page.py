@@ -140,7 +140,8 @@ class Transactions:
             first seal. Every row is then read back. Only the column *Rows on one node* is of a site without
             replicas.""",
             self.table(), caption(setup),
-            """The load generator's own 64 connections send the messages to 10,000 series. They send binary rows, or the
+            """The load generator's own 64 connections send the messages to 10,000 series, with 32,000 in flight.
+            They send binary rows, or the
             text that earlier releases take. They go to the leader, except with `--placement spread` and MQTT, where
             the followers forward two thirds of the rows. With one in flight, each message waits for a whole commit.
             `millrace_messages_send()` is called by one thread, with 32,000 in flight. The last workload is not made of
@@ -149,8 +150,8 @@ class Transactions:
     def headline(self) -> str:
         setup, found = self.setup, self.figures[HEADLINE.title][OWN]
         return f"""- **{number(found['acknowledged_rows_per_s'] / 1e6)} million transactions a second**, on three nodes
-            that share {setup['cores']} ({setup['processor'].split(',')[0]}) with their clients. Each is one row over
-            TLS, acknowledged by itself after an fsync on a quorum. The target is {self.target}."""
+            that share {setup['cores']} ({setup['processor'].split(',')[0]}) with their clients. Each is one row,
+            acknowledged after an fsync on a quorum, with 32,000 in flight. Our target is {self.target}."""
 
     def page(self, text: str) -> str:
         return with_section(text, self.section())

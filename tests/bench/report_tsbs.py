@@ -77,10 +77,11 @@ class Tsbs:
             f"""The [Time Series Benchmark Suite](https://github.com/timescale/tsbs) (commit {self.version}) runs
             unchanged. Its case `cpu-only` has a day of {count:,} hosts, each of which reports ten values every 10 s.
             Millrace is measured with the suite's programs for InfluxDB, over TLS and with a token. The peers are
-            {peers}. Each is one node without TLS, and VictoriaMetrics has no cache of results. All of Millrace's
-            three nodes share the cores with the client.""",
-            f"""The data has the options `{DATA} --scale={count}`. The loaders have `{LOAD}`, and send the same
-            uncompressed lines. With three nodes, one worker sends to the leader and one to a follower.
+            {peers}. Each is one node without TLS. Neither Millrace nor InfluxDB caches results, so VictoriaMetrics's
+            cache is off. All of Millrace's three nodes share the cores with the client. The suite's other cases and
+            databases were not measured.""",
+            f"""Data and queries are generated with `{DATA} --scale={count}`. The loaders have `{LOAD}`, and
+            send the same uncompressed lines. With three nodes, one worker sends to the leader and one to a follower.
             Afterward, the stored values are counted. CPU time is that of all nodes, until their merges have ended.""",
             self.load_table(), caption(self.setup),
             f"""The queries then run one at a time (`{QUERY} --burn-in={BURN_IN}`), and the table gives their medians.
@@ -97,7 +98,7 @@ class Tsbs:
             return text
         peer = self.peers[0]
         (won, _, lost), (three_won, _, three_lost) = self.score(SINGLE, peer), self.score(OWN, peer)
-        return with_headline(text, "TSBS", f"""- **In [TSBS](docs/reference/benchmarks.md#tsbs), one node loads
-            {self.speedup(SINGLE, peer)} times as fast as {TITLES[peer]}**, and three nodes {self.speedup(OWN, peer)}
-            times. Of the {len(self.servers[peer]['queries'])} queries that both run, one node wins {won} and loses
-            {lost}; three nodes win {three_won} and lose {three_lost}.""")
+        return with_headline(text, "TSBS", f"""- **In [TSBS](docs/reference/benchmarks.md#tsbs) `cpu-only`, one node
+            loads {self.speedup(SINGLE, peer)} times as fast as {TITLES[peer]}**, and three nodes
+            {self.speedup(OWN, peer)} times. Of the {len(self.servers[peer]['queries'])} queries that both run, one node
+            wins {won} and loses {lost}; three nodes win {three_won} and lose {three_lost}.""")

@@ -30,7 +30,7 @@ def test_only_the_passages_on_transactions_change(passages, tmp_path):
     assert "| `millrace_messages_send()` | 1.23 M/s | 2.47 M/s | 777 k/s | 55 ms | 99 ms | 3 M/s | `--benchmark" in page
     assert "for 20 s, after a warm-up of 12 s" in " ".join(page.split())
     assert "*7 cores (Chip 3000, model 9); commit 0123abcd, on 2030-01-01.*" in page
-    for words in "The target is 1.2 million.", "**1.23 million transactions a second**", "7 cores (Chip 3000)":
+    for words in "Our target is 1.2 million.", "**1.23 million transactions a second**", "7 cores (Chip 3000)":
         assert words in " ".join(readme.split())
     (tmp_path / check_figures.PAGE).parent.mkdir(parents=True)
     (tmp_path / check_figures.PAGE).write_text(page)
