@@ -1,4 +1,4 @@
-"""States, second axes, many lines, prefixes, and a build without uPlot, in Chromium."""
+"""Second axes, many lines, prefixes, and a build without uPlot, in Chromium."""
 import contextlib
 import http.client
 import http.server
@@ -10,13 +10,13 @@ from urllib.parse import urlencode
 
 import pytest
 
-from harness import ROOT, TIMEOUT, Cluster, Node, output_of, wait_until
-from .browser import MARKUP, Browser
+from harness import ROOT, TIMEOUT, Cluster, Node, output_of
+from .browser import Browser
+from .drawing import LEGEND, explore, hover, shoot, write
 from .panels import IN_RANGE, chart, settle, store, value
 from .tools import HOST, serving
 
 pytestmark = pytest.mark.sweep
-LEGEND, STATES, LANES = ".u-legend th", ".states span", ".lanes span"
 NO_LIBRARY = "lacks the chart library uPlot. Install npm and build"
 
 
@@ -34,115 +34,6 @@ def browser(shared_browser):
 @pytest.fixture
 def now():
     return int(time.time())
-
-
-def write(node: Node, now: int, rows: list[tuple[str, int]]) -> None:
-    """Each row is line protocol without a time, and its age in seconds."""
-    node.write("/write?db=mill&precision=s", "".join(f"{line} {now - age}\n" for line, age in rows))
-
-
-def explore(browser: Browser, node: Node, now: int, q: str, ages: tuple[int, int] = (3600, 0), **more: str) -> None:
-    start, end = (time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime(now - age)) for age in ages)
-    browser.open(node, "/#" + urlencode({"db": "mill", "from": start, "to": end, "q": q, **more}))
-    wait_until(lambda: " ms" in "".join(browser.texts("#took")) or browser.texts("#error"), "the query does not end")
-    assert not browser.texts("#error")
-
-
-def shoot(browser: Browser, name: str) -> None:
-    browser.shoot(f"{name}-390", "dark", 390)
-    browser.shoot(f"{name}-1280")
-
-
-def hover(browser: Browser, share: float, selector: str = ".u-over", text: str = "", down: float = 0.5) -> list[str]:
-    """Move the pointer to these shares of an element's width and height, and return the lines of the tooltip."""
-    box = browser.value("arguments[0].getBoundingClientRect().toJSON()", browser.find(selector, text))
-    browser.driver.execute_cdp_cmd("Input.dispatchMouseEvent", {
-        "type": "mouseMoved", "x": box["left"] + share * box["width"], "y": box["top"] + down * box["height"]})
-    browser.value("new Promise(done => requestAnimationFrame(() => requestAnimationFrame(done)))")
-    return browser.texts(".tooltip > *")[1:]
-
-
-def state_colors(browser: Browser) -> dict[str, str]:
-    return dict(browser.value("[...document.querySelectorAll('.states span')]"
-                              ".map(e => [e.textContent, e.firstChild.style.background])"))
-
-
-def painted(browser: Browser, lane: str, *shares: float) -> list[str | None]:
-    """The states whose colors the canvas has at the top of a lane's bands."""
-    browser.value("new Promise(done => requestAnimationFrame(() => requestAnimationFrame(done)))")
-    names = {color: name for name, color in state_colors(browser).items()}
-    return [names.get(color) for color in browser.value("""arguments[1].map(share => {
-        const canvas = document.querySelector('canvas'), all = canvas.getBoundingClientRect();
-        const lane = arguments[0].getBoundingClientRect();
-        const {data} = canvas.getContext('2d').getImageData(lane.left + share * lane.width - all.left,
-            lane.top + 19 - all.top, 1, 1);
-        return `rgb(${data.slice(0, 3).join(', ')})`;
-    })""", browser.find(".lanes div", lane), shares)]
-
-
-def test_states_are_bands_with_gaps_and_stable_colors(browser, node, now):
-    """The first filler repeats its state, and has an outage. The others report only changes."""
-    odd = MARKUP.replace('"', '\\"') + " 清洗'"
-    write(node, now, [
-        *((f'filler,id=a state="{"RUN" if age > 900 else "CLEAN"}",rate={900 + age % 70}', age)
-          for age in range(0, 3600, 10) if not 1500 < age < 2100),
-        ('filler,id=b state="STOP"', 90000), ('filler,id=b state="RUN"', 2700), (f'filler,id=b state="{odd}"', 1000),
-        ('filler,id=c state="STOP"', 200000)])
-    odd = odd.replace("\\", "")
-    for columns, rest in [("state, id", ""), ("*", "GROUP BY *"), ("last(state)", "GROUP BY time($interval), id"),
-                          ("mean(rate), last(state)", "GROUP BY time($interval), * fill(none)"),
-                          ("state, rate", "GROUP BY id")]:
-        explore(browser, node, now, f"SELECT {columns} FROM filler WHERE {IN_RANGE} {rest}")
-        assert painted(browser, "id=a", 0.1, 0.5, 0.7, 0.9) == ["RUN", None, "RUN", "CLEAN"], columns
-        assert len(browser.texts(LEGEND)) == ("rate" in columns or "*" in columns)
-        if columns != "*":
-            assert painted(browser, "id=b", 0.1, 0.5, 0.99) == ["STOP", "RUN", odd], columns
-        if columns == "state, id":
-            assert painted(browser, "id=c", 0.01, 0.99) == ["STOP", "STOP"]
-            assert hover(browser, 0.9, ".lanes div", "id=b") == ["filler.state id=b", odd]
-            assert browser.texts(".lanes b") == ["CLEAN", odd, "STOP"] and not browser.texts("img")
-            assert not hover(browser, 0.5, ".lanes div", "id=a")
-            shoot(browser, "states")
-    assert hover(browser, 0.1, ".lanes div", "id=b") == ["filler.state id=b", "STOP"]
-    assert hover(browser, 0.1)[0] == "filler.rate id=a"
-    shoot(browser, "states-and-lines")
-    colors = state_colors(browser)
-    assert len(set(colors.values())) == 4
-    browser.point(300, 400)
-    wait_until(lambda: "RUN" not in state_colors(browser), "the chart does not zoom")
-    assert state_colors(browser).items() <= colors.items() and "CLEAN" in state_colors(browser)
-
-    write(node, now, [('mixer phase="KNEAD"', 600)])
-    browser.open(node, "/#db=mill")
-    browser.click("#schema summary", "mixer")
-    browser.click("#schema .item", "phase")
-    browser.click("#add-panel")
-    browser.click("#panel-form .primary")
-    browser.see(f".panel {STATES}", "KNEAD")
-
-
-def test_messages_are_no_states(browser, node, now):
-    write(node, now, [*((f'log,id=1 message="job {age} done",level="info",load={age % 9}', age) for age in range(3000)),
-                      *((f'trace text="{"long " * 30}"', age) for age in (5, 9)),
-                      *((f'valve,id={n:03} position="open"', age) for n in range(300) for age in (10, 20))])
-    explore(browser, node, now, f"SELECT * FROM log WHERE {IN_RANGE}")
-    browser.see("#result p", "log.message is not drawn as a state, since it has more than 20 different texts")
-    assert browser.texts(STATES) == ["info"] and browser.texts(LEGEND) == ["log.load id=1"]
-    explore(browser, node, now, f"SELECT message FROM log WHERE {IN_RANGE}", (-60, -120))
-    assert not browser.texts(".chart"), "the last message is held like a state"
-    explore(browser, node, now, f"SELECT * FROM valve WHERE {IN_RANGE} GROUP BY *")
-    browser.see("#result", "the first 20 of 300 series")
-    assert len(browser.texts(LANES)) == 20
-    store(node, "texts", {"panels": [
-        *(chart(table, "", "", query=f"SELECT {field} FROM {table} WHERE {IN_RANGE}")
-          for table, field in [("log", "message"), ("trace", "text")]),
-        chart("One row", "", "", query="SELECT load, id FROM log LIMIT 1"),
-        chart("Infinite", "", "", language="promql", query="log_load / 0")]})
-    browser.open(node, "/#dashboard=texts")
-    settle(browser)
-    assert "job 2999 done" in browser.texts(".panel td") and not browser.texts(LANES)
-    browser.see(".remark", "more than 80 characters")
-    shoot(browser, "messages")
 
 
 def heights(browser: Browser) -> int:
@@ -183,6 +74,42 @@ def test_another_magnitude_has_a_second_axis(browser, node, now):
     shoot(browser, "two-axes-hidden")
 
 
+def test_a_unit_stays_with_its_field(browser, node, now):
+    write(node, now, [("stove temp=220", 9000), *((f"stove power={40000 + age},bar=2.{age}", age) for age in (5, 900))])
+    windows = f"FROM stove WHERE {IN_RANGE} GROUP BY time($interval) fill(none)"
+    queries = [(f"SELECT mean(temp), mean(power), mean(bar) {windows}", "influxql", False),
+               (f"SELECT mean(temp), mean(power) {windows}", "influxql", False),
+               (f"SELECT mean(temp) * 2, mean(power) {windows}", "influxql", False),
+               ('{__name__=~"stove_(power|bar)"}', "promql", False),
+               ('{__name__=~"stove_(temp|bar)"}', "promql", False),
+               (f"SELECT mean(power), mean(temp), mean(bar) {windows}", "influxql", True),
+               ('{__table__="stove", __field__=~"power|bar"}', "promql", True), ("stove_power", "promql", True)]
+    store(node, "stove", {"panels": [chart("Stove", "", "", query=q, language=language, unit="W")
+                                     for q, language, _ in queries]})
+    browser.open(node, "/#dashboard=stove&refresh=off")
+    settle(browser)
+    shoot(browser, "unit-of-a-field")
+    assert browser.texts(".panel h2") == ["Stove" + "W" * has_unit for *_, has_unit in queries]
+    assert browser.texts(".panel:nth-child(7) .u-series.right th") == ["stove_bar"]
+    assert "W" not in hover(browser, 0.99, ".panel:nth-child(2) .u-over")[1]
+
+
+def test_limits_have_their_own_labels_and_hide_no_peak(browser, node, now):
+    write(node, now, [(f"boiler temp={220 + 10 * math.sin(age / 200):.2f},bar={2.2 + 0.1 * math.cos(age / 150):.4f}",
+                       age) for age in range(0, 3600, 10)])
+    for field, limit in ("temp", "228"), ("bar", "2.28"):
+        explore(browser, node, now, f"SELECT {field} FROM boiler WHERE {IN_RANGE}")
+        browser.click("#add-alarm")
+        browser.find("dialog [name=limit]").send_keys(limit)
+        browser.click("#alarm-form .primary")
+        browser.see("#result .limit", limit)
+    explore(browser, node, now, f"SELECT temp, bar FROM boiler WHERE {IN_RANGE}")
+    browser.see(".limit.right", "2.28")
+    shoot(browser, "two-limits")
+    assert ["228" in text for text in browser.texts(".limit:not(.right) span")] == [True]
+    assert browser.value("getComputedStyle(document.querySelector('.limit span')).backgroundColor").endswith(", 0)")
+
+
 def widest_gap(browser: Browser) -> float:
     """The largest share of the lines' height that is empty but for the grid, near the middle of the chart."""
     browser.value("new Promise(done => requestAnimationFrame(() => requestAnimationFrame(done)))")
@@ -209,6 +136,20 @@ def test_many_lines_leave_no_false_gap(browser, node, now):
     browser.see("#result", "20 of 3000 lines have a color, including the highest and the lowest. Of the others, 300")
     assert widest_gap(browser) < 0.05
     shoot(browser, "thousands-of-lines")
+
+
+def test_many_lines_keep_their_spikes(browser, node, now):
+    """The outliers have ordinary means, and none of them is among the first lines."""
+    spikes = {(300 + n, 300 + 300 * n): 99 - n if n % 2 else n - 50 for n in range(10)}
+    write(node, now, [(f"rack,host=h{n:03} load={spikes.get((n, age), 20 + n * 37 % 600 / 15):.2f}", age)
+                      for n in range(600) for age in range(0, 3600, 300)])
+    explore(browser, node, now, f"SELECT load FROM rack WHERE {IN_RANGE} GROUP BY *")
+    for (n, age), load in spikes.items():
+        assert hover(browser, 1 - age / 3600, down=0.02 if load > 0 else 0.98)[0] == f"rack.load host=h{n}"
+    shoot(browser, "spikes")
+    store(node, "rack", {"panels": [chart("", "", "", language="promql", query="last_over_time(rack_load[1h])")]})
+    browser.open(node, "/#dashboard=rack")
+    browser.see(".panel .error", "too large for a panel. Select fewer series")
 
 
 def test_values_have_the_prefixes_of_their_axis(browser, node, now):

@@ -28,17 +28,32 @@ const lowestOf = curves => curves.reduce((least, {low}) => Math.min(least, low),
 const highestOf = curves => curves.reduce((most, {high}) => Math.max(most, high), -Infinity);
 const quantityOf = ({origin: {name, field, call = ''}}) => JSON.stringify([name, field, KEEPS_UNIT.test(call) || call]);
 
-// The fields are divided where their sizes differ most. The first line is on the left, and only that side has the
-// panel's unit, which cannot be right for both.
-function verticalAxesOf(curves, unit, wasSplit) {
+// Returns a function that tells whether a line has the panel's unit. That belongs to the first numeric field that the
+// query names, even if it has no rows. Undefined if the query gives its fields no order.
+function unitOwnerOf({selection, lines, series, hasNamePattern}) {
+  const {table, fields = [], columns} = selection ?? {};
+  if (!columns && fields.length > 1) return line => metricsOf(table, fields[0]).includes(line.origin.name);
+  const first = columns?.find(({field}) => !series[0]?.tagColumns?.includes(field) &&
+    !lines.some(line => line.isText && line.origin.field == field));
+  if (first) return line => quantityOf(line) == quantityOf({origin: {name: table, ...first}});
+  // In a query that is not simple, the unit may have been meant for a column or a metric that has no values.
+  if (hasNamePattern && !selection && series.every(({name}) => name && name == series[0].name)) return () => false;
+  const isSilent = (_, at) => series.every(({values}) => values.every(row => row[at] == null));
+  if (!selection && series[0]?.columns.some(isSilent)) return () => false;
+}
+
+// The fields are divided where their sizes differ most. The panel's unit cannot be right for both sides, so only the
+// line that `ownsUnit` has it, on the left. If it is unknown which line that is, only an undivided chart has the unit.
+function verticalAxesOf(curves, unit, ownsUnit, wasSplit) {
   const sizes = new Map(), sizeOf = ({line}) => sizes.get(quantityOf(line));
   for (const curve of curves) sizes.set(quantityOf(curve.line), Math.max(sizeOf(curve) ?? 0, -curve.low, curve.high));
   const sorted = [...sizes.values()].filter(Boolean).sort((a, b) => a - b);
   const ratios = sorted.slice(1).map((size, at) => size / sorted[at]);
   const most = ratios.reduce((a, b) => Math.max(a, b), 0);
   const border = most >= (wasSplit ? REJOIN_RATIO : SPLIT_RATIO) ? sorted[ratios.indexOf(most)] : Infinity;
-  const isLeft = curve => sizeOf(curve) > border == sizeOf(curves[0]) > border;
-  return [{scale: 'y', unit, curves: curves.filter(isLeft)},
+  const owner = ownsUnit && curves.find(curve => ownsUnit(curve.line));
+  const isLeft = curve => sizeOf(curve) > border == sizeOf(owner ?? curves[0]) > border;
+  return [{scale: 'y', unit: (ownsUnit ? owner : border == Infinity) ? unit : '', curves: curves.filter(isLeft)},
     {scale: 'right', unit: '', curves: curves.filter(curve => !isLeft(curve))}].filter(axis => axis.curves.length)
     .map(axis => ({...axis, isPrefixed: hasPrefixes(lowestOf(axis.curves), highestOf(axis.curves), axis.unit)}));
 }

@@ -31,13 +31,13 @@ function drawBars({ctx, bbox, valToPos}, {axis: {scale}, curves: [{line, color}]
   ctx.restore();
 }
 
-// A mark is a limit, {value, text, scale}, or a period, {from, to}. Limits that are too close share a label. A limit
-// disappears with its axis, when all lines of that are hidden.
+// A mark is a limit, {value, text, scale}, or a period, {from, to}. Limits of one axis that are too close share a
+// label. A limit disappears with its axis, when all lines of that are hidden.
 function markElements(plot, marks) {
   const {clientWidth: width} = plot.over, xOf = ms => Math.min(Math.max(plot.valToPos(ms, 'x'), 0), width);
   const topOf = ({value, scale}) => value == null ? 0 : plot.valToPos(value, scale);
   const placed = marks.filter(({value, scale}) => value == null || plot.scales[scale].min != null);
-  let label, lastTop = -Infinity;
+  const labels = {};
   return placed.sort((a, b) => topOf(a) - topOf(b)).map(({value, text, scale, from, to}) => {
     const element = make('div', {class: value == null ? 'period' : scale == 'right' ? 'limit right' : 'limit'});
     if (value == null) {
@@ -46,12 +46,8 @@ function markElements(plot, marks) {
     }
     const top = topOf({value, scale});
     element.style.top = `${top}px`;
-    if (top - lastTop > LIMIT_TEXT_HEIGHT) {
-      element.append(label = make('span', {}, text));
-      lastTop = top;
-    } else {
-      label?.append(` · ${text}`);
-    }
+    if (top - labels[scale]?.top <= LIMIT_TEXT_HEIGHT) labels[scale].span.append(` · ${text}`);
+    else element.append((labels[scale] = {top, span: make('span', {}, text)}).span);
     return element;
   });
 }
@@ -114,7 +110,7 @@ class Chart {
   show(all, result, span, {unit = '', marksOf}) {
     const namesOf = lines => this.isPanel ? shortNames(lines) : lines.map(line => line.name);
     const curves = all.filter(line => !line.isText).map(curveOf), states = all.filter(line => line.isText);
-    this.axes = verticalAxesOf(curves, unit, this.axes?.length > 1);
+    this.axes = verticalAxesOf(curves, unit, unitOwnerOf(result), this.axes?.length > 1);
     const entries = this.entries = entriesOf(curves, this.axes, namesOf, result.isSampled ? undefined : result.step);
     this.lanes.show(states, namesOf, this.box, !curves.length);
     const tables = [...entries.map(({curves, isGray}) => isGray ? placeholderOf(curves) : curves[0].table),
@@ -139,7 +135,8 @@ class Chart {
       this.followTouch();
     }
     return [grayNote(entries, curves.length), missingFields(result), states.length > LANES_MAX &&
-      `The chart shows the states of the first ${LANES_MAX} of ${states.length} series.`].filter(Boolean).join(' ');
+      `The chart shows ${LANES_MAX} of ${states.length} series of states, and prefers those with rare ones.`,
+    ...durationNotes([...curves, ...this.lanes.all].map(one => one.line))].filter(Boolean).join(' ');
   }
 
   findMarks() {

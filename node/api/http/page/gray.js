@@ -5,6 +5,8 @@
 // others.
 
 const GRAY_LINES_MAX = 300;
+// How many of them are chosen for their highs and lows.
+const GRAY_EXTREMES = 100;
 
 // The first lines, which stay the same from one refresh to the next. The highest and the lowest of each axis are among
 // them, so each peak has a name.
@@ -22,11 +24,20 @@ function spreadByRank(curves, count) {
   return Array.from({length: count}, (_, at) => ranked[Math.round(at * (ranked.length - 1) / (count - 1))]);
 }
 
+// A short spike hardly changes the mean of its line, so the highest and lowest peaks of each axis are chosen first.
+function grayCurves(curves, axes) {
+  const count = GRAY_EXTREMES / 2 / axes.length, candidates = new Set(curves);
+  const extremes = new Set(axes.map(axis => axis.curves.filter(curve => candidates.has(curve))).flatMap(own =>
+    [...own.sort((a, b) => b.high - a.high).slice(0, count), ...own.sort((a, b) => a.low - b.low).slice(0, count)]));
+  return new Set([...extremes,
+    ...spreadByRank(curves.filter(curve => !extremes.has(curve)), GRAY_LINES_MAX - extremes.size)]);
+}
+
 // The entries of a legend (chart.js). Each curve in them gets its `name`, its `table` of times and values, and the
 // number of its `color` unless it is gray.
 function entriesOf(curves, axes, namesOf, step) {
   const colored = coloredCurves(curves, axes);
-  const gray = new Set(spreadByRank(curves.filter(curve => !colored.includes(curve)), GRAY_LINES_MAX));
+  const gray = grayCurves(curves.filter(curve => !colored.includes(curve)), axes);
   const drawn = [...colored, ...gray], names = namesOf(drawn.map(curve => curve.line));
   drawn.forEach((curve, at) => Object.assign(curve,
     {name: names[at], table: pointsOf(curve.line, step), color: at < colored.length ? at : undefined}));
@@ -41,7 +52,7 @@ function grayNote(entries, count) {
   if (count <= LINES_MAX) return '';
   return `${LINES_MAX} of ${count} lines have a color, including the highest and the lowest. ` + (drawn == count
     ? 'The others are gray.'
-    : `Of the others, ${drawn - LINES_MAX} are drawn in gray, chosen evenly from low to high.`);
+    : `Of the others, ${drawn - LINES_MAX} are drawn in gray: the most extreme, and an even choice of the rest.`);
 }
 
 // The series that stands for gray lines has no values, but its times make the time axis cover them.

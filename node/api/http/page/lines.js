@@ -18,17 +18,10 @@ const timeOf = text => Date.parse(text) + +('0.' + (/\.\d{3}(\d+)/.exec(text)?.[
 // the median for a device that fails often.
 const gapLimit = distances => Math.min(2.5 * quantile(distances, 0.75), 10 * quantile(distances, 0.5));
 
-// Whether the points of a state are its changes, and not reports at regular times.
-function isChangeOnly(points) {
-  const distances = distancesOf(points.map(point => point.time));
-  const changes = points.filter(({value, min, max}, at) => min != max || value != points[at - 1]?.value);
-  const isPeriodic = distances.length > NEIGHBORS && quantile(distances, 0.9) <= 2 * quantile(distances, 0.1);
-  return !isPeriodic && changes.length > points.length * 0.75;
-}
-
 // The times and values of a line. A null is a gap: in a window without a value, after a step that PromQL has left out,
-// and where a device has been silent for unusually long. A state that is reported only when it changes has no gaps.
-function pointsOf({points, isStepped, isHeld = isStepped && isChangeOnly(points)}, step) {
+// and where a device has been silent for unusually long. A line that `isHeld` already has its gaps (held.js). For
+// other states, as in PromQL, only their own points can tell whether they are reported on change, and so have none.
+function pointsOf({points, isState, isHeld = isState && !intervalOf(points.slice(-HELD_ROWS))}, step) {
   const distances = distancesOf(points.map(point => point.time)), times = [], values = [];
   // Finding the usual distance is slow, and needless for one that is close to the shortest.
   const shortest = distances.reduce((least, distance) => Math.min(least, distance), Infinity);
@@ -83,10 +76,11 @@ function linesOf({series, isSparse, step, selection}) {
       time: timeOf(row[0]), value: isText && isString(row[at]) ? row[at] : number(row[at]),
       ...hasBars && {min: number(row[at - 1]), max: number(row[at + 1])},
     })).sort((a, b) => a.time - b.time);
-    const isStepped = isCode(column) || role.call == 'last' && (hasBars || isCode(role.field)) ||
+    const isState = isCode(column) || role.call == 'last' && isCode(role.field) ||
       step && isCode(name) || values.every(row => !isNumber(row[at]) || step && (row[at] == 0 || row[at] == 1));
+    const isStepped = isState || role.call == 'last' && hasBars;
     return {name: [title, ...Object.entries(tags).map(tag => tag.join('='))].join(' ').trim() || 'value', points,
-      title, label, tags, origin: {name, ...role}, isStepped, isText,
+      title, label, tags, origin: {name, ...role}, isState, isStepped, isText,
       bars: points.filter(({min, max}) => min != null && min < max)};
   })));
 }

@@ -68,14 +68,13 @@ async function runWithMarkers(run, source, q, selection) {
 
 // ---- The newest rows ----
 
-// For each field, a result with the newest values or markers of each group, as [time, value]. Unlike a search for the
-// last marker, this stops after `count` rows. `from` has the clauses up to GROUP BY, and `rest` those after LIMIT.
-async function newestRows(run, fields, {from, rest = '', count = 1, span}) {
-  const statements = fields.map(quote).map(field =>
-    `SELECT ${field}::field${hasMarkers() ? `, stale(${field})` : ''} ${from}\n` +
-    `ORDER BY time DESC LIMIT ${count} ${rest}`);
-  const results = await run(statements.join('\n;'), span).catch(unlessRefused);
-  if (results?.length != fields.length || results.some(result => result.isCut)) return;
+// For each pair of a field and the clauses that follow it, a result with its values or markers, as [time, value].
+// Unlike a search for the last marker, this stops at the LIMIT of the clauses.
+async function valueRows(run, pairs, room) {
+  const statements = pairs.map(([field, clauses]) =>
+    `SELECT ${quote(field)}::field${hasMarkers() ? `, stale(${quote(field)})` : ''} ${clauses}`);
+  const results = await run(statements.join('\n;'), undefined, room).catch(unlessRefused);
+  if (results?.length != pairs.length || results.some(result => result.isCut)) return;
   // DESC has also reversed the order of the series.
   return results.map(({series, messages}) => ({messages, series: series.reverse().map(({name, tags = {}, values}) =>
     ({name, tags, values: values.map(([time, value]) => [time, value ?? ENDED])}))}));
@@ -86,8 +85,8 @@ async function lastReadings(run, q, selection) {
   const roles = selection?.columns.filter(role => role.call == 'last') ?? [], outer = outerOf(q);
   if (!roles.length || hasWindows(q) || !hasMarkers()) return;
   const end = outer.search(/\b(ORDER\s+BY|S?LIMIT|S?OFFSET|fill|tz)\b|;|$/i);
-  const results = await newestRows(run, roles.map(role => role.field),
-    {from: q.slice(outer.search(/\bFROM\b/i), end), rest: selection.tz});
+  const clauses = `${q.slice(outer.search(/\bFROM\b/i), end)}\nORDER BY time DESC LIMIT 1 ${selection.tz ?? ''}`;
+  const results = await valueRows(run, roles.map(role => [role.field, clauses]));
   if (!results) return;
   const groups = new Map();
   results.forEach(({series}, n) => series.forEach(({name, tags, values: [[time, value]]}) => {

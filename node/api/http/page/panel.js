@@ -20,6 +20,7 @@ async function queryPanel({db, policy, kind, query: q, language = 'influxql'}, s
   if (kind == 'table') return (await run(q))[0];
   const result = {...await runWithMarkers(run, source, q, selection) ?? (await run(q))[0], selection};
   if (language == 'influxql') await markTagColumns(source, result, q, 1);
+  result.hasNamePattern = /__name__\s*[=!]~/.test(q);
   result.lines = linesOf(result);
   if (language == 'influxql') result.lines = await withHeldLines(run, source, q, span, result);
   else await breakPromqlLines(source, bound, span, result, PANEL_CELLS_MAX);
@@ -33,12 +34,13 @@ class Panel {
     const {kind, title, unit} = this.definition = definition;
     this.zoom = zoom;
     this.link = make('a', {title: 'Open in Explore', tabindex: 0}, title || 'Untitled');
+    this.unit = make('span', {}, kind == 'value' ? '' : unit ?? '');
     this.flag = badge('warn', '');
     this.body = make('div', {class: 'body'});
     this.remark = make('p', {class: 'remark'});
     this.problem = make('p', {class: 'error'});
     this.box = make('section', {class: `card panel loading ${kind}-panel w${widthOf(definition)}`},
-      make('div', {class: 'head'}, make('h2', {}, this.link, make('span', {}, kind == 'value' ? '' : unit ?? '')),
+      make('div', {class: 'head'}, make('h2', {}, this.link, this.unit),
         this.flag, make('div', {class: 'tools'}, ...tools)), this.problem, this.body, this.remark);
   }
 
@@ -58,8 +60,10 @@ class Panel {
         signal => queryPanel(this.definition, view.span, view.values, signal));
       if (signal.aborted) return;
       // The first part of a result lacks its newest rows.
-      if (result.isCut && kind != 'table')
-        throw Error('The result is too large for a panel. Use GROUP BY time($interval), or fewer series.');
+      if (result.isCut && kind != 'table') {
+        throw Error('The result is too large for a panel. ' + (language == 'influxql'
+          ? 'Use GROUP BY time($interval), or fewer series.' : 'Select fewer series, or aggregate them.'));
+      }
       const ignored = view.chosen.filter(variable => !follows(this.definition, variable)).map(({tag}) => tag);
       setText(this.remark, [this.draw(result, view), ...result.messages,
         ignored.length && `Not filtered by ${ignored.join(' or ')}.`].filter(Boolean).join(' '));
@@ -88,7 +92,10 @@ class Panel {
         this.chart = newChart({label: `Chart of ${title ?? 'a query'}`, zoom: this.zoom, isPanel: true});
         this.body.replaceChildren(this.chart.box);
       }
-      return this.chart.show(items, result, span, {unit, marksOf: lines => limitsOf(this.definition, result, lines)});
+      const remark = this.chart.show(items, result, span,
+        {unit, marksOf: lines => limitsOf(this.definition, result, lines)});
+      setText(this.unit, this.chart.axes?.[0]?.unit ?? unit ?? '');
+      return remark;
     } else if (kind == 'value') {
       const {box, showAges} = tilesOf(items, this.definition, !!range.last,
         reading => alarmStateOf(this.definition, result, reading));

@@ -37,8 +37,8 @@ function tableOf(series, rowsMax) {
 // `chart` gets the lines of the result, if it has any to plot, and returns the elements for them.
 function elementsOf(result, chart) {
   const notes = result.messages.map(text => make('p', {}, text)), {count, box} = tableOf(result.series, ROWS_SHOWN);
-  const {lines} = result, hasChart = lines.some(({points, bars, isText}) =>
-    isText ? points[0].time < points.at(-1).time : points.length > 1 || bars.length);
+  const {lines} = result, hasChart = lines.some(({points, bars, noDuration}) =>
+    points.length > 1 || bars.length || points[0]?.to > points[0]?.time || noDuration == NO_DURATION.filtered);
   if (result.isCut) {
     notes.push(make('p', {class: 'error'},
       'The result is too large for the web UI. Narrow the query, download it as CSV, or use millrace query.'));

@@ -1,18 +1,19 @@
-// states.js - texts that are states, such as RUN and STOP: which fields count, how long each state lasts, its color.
+// states.js - texts that are states, such as RUN and STOP: which fields count, their bands, and their colors.
 //
-// A state is a line with `isText`, so it has the gaps and markers of any line (lines.js), and starts from its last
-// change before the range (held.js). A band is {from, to, text}.
+// A state is a line with `isText`, whose `periods` come from held.js. A band is {from, to, text}.
 
 // A field with more or longer texts holds messages, for which a legend would be useless.
 const STATES_MAX = 20, STATE_LENGTH_MAX = 80;
-// How many fields keep the colors of their states.
-const STATE_FIELDS_MAX = 200;
-// A green FAULT would mislead, so these colors are reserved. A color is [hue, saturation, lightness].
-const USUAL_STATES = [[/^(run(ning)?|on|ok|up|good|active|execute|produc(ing|tion))$/i, [140, 48, 60]],
-  [/^(fault(ed)?|error|alarm|fail(ed|ure)?|down|bad|critical|abort(ed)?)$/i, [2, 85, 68]],
-  [/^(stop(ped)?|warn(ing)?)$/i, [36, 95, 62]], [/^(off|idle|standby|unknown|)$/i, [210, 12, 70]]];
-const STATE_COLORS = [[208, 80, 68], [268, 70, 75], [178, 55, 55], [325, 70, 74], [54, 80, 60], [22, 38, 62]];
-const SPARE_STATE_COLORS = [230, 80, 295, 190, 15, 160, 45].flatMap(hue => [[hue, 70, 84], [hue, 38, 58]]);
+// A green FAULT would mislead, so these words have reserved colors. A color is [hue, saturation, lightness].
+const USUAL_STATES = [['run running on ok up good active execute producing production', [140, 48, 60]],
+  ['fault faulted error alarm fail failed failure down bad critical abort aborted', [2, 85, 68]],
+  ['stop stopped warn warning', [36, 95, 62]], ['idle off offline standby unknown ', [210, 12, 70]]]
+  .map(([words, color]) => ({words: words.split(' '), color}));
+// What further words of the same color add to it.
+const SHADES = [[0, 0, 0], [0, 0, 16], [0, -5, -15], [-12, -10, 8], [-12, -10, -8], [8, 5, 23]];
+// The colors of other words are neither green nor red.
+const STATE_COLORS = [[208, 80, 68], [268, 70, 75], [190, 65, 55], [318, 70, 74], [52, 80, 60], [24, 28, 69]];
+const SPARE_STATE_COLORS = [230, 48, 295, 198, 28, 255, 320].flatMap(hue => [[hue, 70, 85], [hue, 38, 56]]);
 
 // ---- States and messages ----
 
@@ -34,7 +35,7 @@ function freeTextReason(lines) {
 function markFreeText(lines) {
   for (const own of groupsOf(lines.filter(line => line.isText), line => line.title).values()) {
     const freeText = freeTextReason(own);
-    if (freeText) own.forEach(line => Object.assign(line, {freeText, points: [], isStepped: false}));
+    if (freeText) own.forEach(line => Object.assign(line, {freeText, points: []}));
   }
   return lines;
 }
@@ -50,56 +51,36 @@ function dropFreeText(result) {
 
 // ---- Bands ----
 
-// A state lasts until the next row. The last one before a gap or the end would be invisible, so it lasts as long as
-// rows are usually apart. A held line already ends at the right time.
-function bandsOf(line) {
-  const [times, values] = pointsOf(line), rowTimes = line.points.map(point => point.time), known = new Set(rowTimes);
-  const usual = line.isHeld ? 0 : quantile(distancesOf(rowTimes).filter(Boolean), 0.5) ?? 0;
-  const present = now(), bands = [];
-  values.forEach((text, at) => {
-    if (text == null) return;
-    const from = times[at], last = bands.at(-1);
-    const to = known.has(times[at + 1]) ? times[at + 1]
-      : Math.min(from + usual, times[at + 2] ?? Math.max(from, present));
+// A line without periods, as in a result that is cut off, has bands without a duration.
+function bandsOf({points, periods = points}) {
+  const bands = [];
+  for (const {time: from, to = from, value: text} of periods.filter(period => period.value != null)) {
+    const last = bands.at(-1);
     if (last?.text === text && last.to >= from) last.to = to;
     else bands.push({from, to, text});
-  });
+  }
   return bands;
 }
 
 // ---- Colors ----
 
-// For each field, the color of each state that the page has shown.
-const stateColors = new Map();
-
-// The text chooses the color, so that it is the same on every screen. If another state has that, it takes the next.
-function freeColor(text, taken) {
+// The colors that a text may have, the best first.
+function colorsFor(text) {
+  const usual = USUAL_STATES.find(({words}) => words.includes(text.toLowerCase()))?.color;
   const hash = [...text].reduce((sum, letter) => (sum * 31 + letter.codePointAt(0)) % 65521, 0);
-  const wanted = [...USUAL_STATES.filter(([pattern]) => pattern.test(text)).map(([, color]) => color),
-    ...STATE_COLORS.map((_, at) => STATE_COLORS[(hash + at) % STATE_COLORS.length]), ...SPARE_STATE_COLORS]
+  const rotated = colors => colors.map((_, at) => colors[(hash + at) % colors.length]);
+  return (usual ? SHADES.map(shade => shade.map((change, at) => usual[at] + change))
+    : [...rotated(STATE_COLORS), ...rotated(SPARE_STATE_COLORS)])
     .map(([hue, saturation, lightness]) => `hsl(${hue} ${saturation}% ${lightness}%)`);
-  return wanted.find(color => !taken.has(color)) ?? wanted[hash % wanted.length];
 }
 
-// Gives each lane the `colors` of its field. They are kept, so a state does not change when others come and go.
-function colorLanes(lanes) {
-  if (stateColors.size > STATE_FIELDS_MAX) stateColors.clear();
-  const fields = [...groupsOf(lanes, lane => lane.line.title)].map(([title, own]) => {
-    const texts = new Set(own.flatMap(lane => lane.bands.map(band => band.text)));
-    const known = stateColors.get(title) ?? new Map(), isFull = new Set([...known.keys(), ...texts]).size > STATES_MAX;
-    const colors = new Map([...known].filter(([text]) => !isFull || texts.has(text)));
-    stateColors.set(title, colors);
-    own.forEach(lane => lane.colors = colors);
-    return {texts, colors};
-  });
-  // The fields of a chart share a legend, so they also avoid each other's colors.
-  const inChart = new Map(fields.flatMap(({colors}) => [...colors]));
-  for (const {texts, colors} of fields) {
-    for (const text of [...texts].sort().filter(text => !colors.has(text))) {
-      const shared = inChart.get(text), own = [...colors.values()];
-      colors.set(text, shared && !own.includes(shared) ? shared
-        : freeColor(text, new Set([...inChart.values(), ...own])));
-      inChart.set(text, colors.get(text));
-    }
+// The color of each text of a chart. It depends only on those texts, so it is the same on every screen.
+function stateColorsOf(texts) {
+  const colors = new Map(), usual = USUAL_STATES.flatMap(({words}) => words);
+  const rankOf = text => usual.indexOf(text.toLowerCase());
+  for (const text of [...new Set(texts)].sort().sort((a, b) => rankOf(a) - rankOf(b))) {
+    const wanted = colorsFor(text), taken = new Set(colors.values());
+    colors.set(text, wanted.find(color => !taken.has(color)) ?? wanted[0]);
   }
+  return colors;
 }

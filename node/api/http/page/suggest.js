@@ -89,6 +89,8 @@ async function suggestion(source, choice, language) {
   const from = (...more) => fromClause(table, [...conditionsOf(choice.tags), ...more]);
   const columns = fields.map(quote).join(', ') || '*';
   const {count, last, range} = await extentOf(source, `${columns} ${from()}`);
+  // A state begins with its row, so the newest one would have no width in a range that ends there.
+  if (hasText && range?.to) range.to = Math.min(range.to + Math.round((range.to - range.from) / 10), TIME_MAX);
   const [{series}] = await influxql(source,
     `SELECT ${columns} ${from()} GROUP BY * ORDER BY time DESC LIMIT 30 SLIMIT ${LINES_MAX + 1}`);
   const title = [[table], fields.filter(field => field != 'value'), ...choice.tags.values()]
