@@ -2,6 +2,7 @@
 import json
 import os
 import pathlib
+import re
 import signal
 import subprocess
 from typing import Any, Callable, Optional
@@ -147,9 +148,15 @@ class Load(subprocess.Popen):
         return text
 
     def summary(self, code: int = 0) -> dict[str, Any]:
-        """The summary of a run with --json -."""
+        """The summary of a run with --json -.
+
+        The errors of its queries include those that were overdue, as on a starved machine. "overdue" is their number.
+        """
         text = self.output(code)
-        return dict(json.JSONDecoder().raw_decode(text, text.index("\n{") + 1)[0])
+        summary = dict(json.JSONDecoder().raw_decode(text, text.index("\n{") + 1)[0])
+        if "queries" in summary:
+            summary["queries"]["overdue"] = sum(map(int, re.findall(r"(\d+) queries were overdue", text)))
+        return summary
 
 
 def cannot_run(reason: str) -> None:

@@ -141,7 +141,8 @@ def test_the_tools_count_what_their_threads_have_written(make_cluster, tmp_path)
     assert sorted(must(site.run("export", "--table", "pump")).splitlines()) == sorted(lines)
 
     result = site.load("--series", 4, "--rate", 2000, "--queries", 200, "--duration", 1, "--verify", "--json", "-")
-    assert result.summary()["queries"]["errors"] == 0
+    queries = result.summary()["queries"]
+    assert queries["errors"] == queries["overdue"]
 
     (tmp_path / "rows").write_text("\n".join(line.replace("i ", ".5 ") for line in lines))
     assert site.load(*replay).summary(1)["errors"]

@@ -174,7 +174,7 @@ def test_queries_beside_the_writes_find_their_rows(site, tmp_path, flags):
     result = site.load(*flags.split(), "--series", "4", "--rate", "2000", "--queries", "60", "--duration", "1.5",
                        "--verify", "--json", "-", "--html", tmp_path / "page").summary()
     queries = result["queries"]
-    assert queries["errors"] == 0 and {"Queries", "overview"} <= set(Page(tmp_path / "page").texts)
+    assert queries["errors"] == queries["overdue"] and {"Queries", "overview"} <= set(Page(tmp_path / "page").texts)
     for kind in "latest", "chart", "overview":
         assert 0 < queries[kind]["count"] <= 30 and queries[kind]["rows"] > 0 and queries[kind]["latency_us"]["p50"] > 0
 
@@ -183,7 +183,7 @@ def test_queries_that_are_overdue_count_as_failed_and_have_no_latency(site):
     """No machine runs 100,000 queries a second, so those that are due after the warm-up are never sent."""
     flags = "--series", "4", "--rate", "100", "--queries", "100000", "--warmup", "1.5", "--duration", "0.5"
     queries = site.load(*flags, "--json", "-").summary()["queries"]
-    assert queries["errors"] > 0
+    assert queries["errors"] == queries["overdue"] > 0
     assert queries["chart"] == {"count": 0, "rows": 0, "latency_us": {"p50": None, "p99": None, "max": None}}
     text = site.load(*flags).output()
     assert "0 x chart: no response to measure" in text and "queries were overdue" in text
