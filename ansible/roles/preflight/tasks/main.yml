@@ -78,7 +78,9 @@
 - name: A node that runs is from the package
   ansible.builtin.assert:
     that: millrace_installed != '' or millrace_running | length == 0
-    fail_msg: "{{ inventory_hostname }} runs a node that was installed by hand. docs/reference/older-releases.md says how it gets the package."
+    fail_msg: >-
+      {{ inventory_hostname }} runs a node that was installed by hand.
+      docs/reference/older-releases.md says how it gets the package.
     quiet: true
 
 - name: A node that runs is upgraded by the playbook for it
