@@ -170,5 +170,7 @@ def test_a_limit_of_file_sizes_ends_nothing(make_cluster):
         assert count_rows(cluster) == 100
         resource.prlimit(node.process.pid, resource.RLIMIT_FSIZE, limits)
         assert waiting.result()[0] in (204, 503)
+    if waiting.result()[0] == 503:  # Another entry reached the limit first, so the rows may have been rejected.
+        store(lambda: post_rows(node, 100, 100))
     store(lambda: post_rows(node, 200, 100))
     assert count_rows(cluster) == 300
