@@ -41,7 +41,6 @@ Test(zone, each_valid_form_of_tz_means_what_it_means_to_the_c_library)
                                          (":" BERLIN),
                                          ":ABC-2",
                                          "<+0545>-5:45",
-                                         "EST5EDT",
                                          "AEST-10AEDT,M10.1.0,M4.1.0/3",
                                          "ABC3DEF1,J60/0,300/-1:30"};
 
@@ -53,6 +52,20 @@ Test(zone, each_valid_form_of_tz_means_what_it_means_to_the_c_library)
             if (zone_offset_s(at_s) != localtime_r(&at_s, &(struct tm){0})->tm_gmtoff)
                 cr_assert_fail("TZ=%s differs at %lld", values[i], (long long)at_s);
         }
+    }
+}
+
+/* POSIX leaves these dates open. The C library is no reference, since it misses them by hours. */
+Test(zone, a_rule_without_dates_has_those_of_the_united_states)
+{
+    static struct time_zone new_york;
+
+    cr_assert(zone_load("America/New_York", &new_york));
+    cr_assert_eq(setenv("TZDIR", "/nonexistent", 1), 0); /* Some systems have a file EST5EDT. */
+    cr_assert_eq(zone_load_local("EST5EDT", BERLIN, &zone), ERR_OK, "%s", err_detail());
+    for (int64_t at_s = JULY_S; at_s < JULY_S + YEAR_S; at_s += 1800) {
+        if (time_zone_offset_s(&zone, at_s) != time_zone_offset_s(&new_york, at_s))
+            cr_assert_fail("the offsets differ at %lld", (long long)at_s);
     }
 }
 
