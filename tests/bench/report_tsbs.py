@@ -7,6 +7,7 @@ from report_text import (OWN, PEERS, SINGLE, TITLES, WRITE_TITLES, Block, Table,
 TSBS = "tsbs"
 TSBS_PEERS = "victoria", "influxdb"
 DATA = "--use-case=cpu-only --seed=123"
+DAYS = 3  # Millrace could load one day before its first seal, which would leave out the cost of sealing.
 LOAD = "--workers=2 --batch-size=10000"
 QUERY = "--workers=1"
 BURN_IN = 2
@@ -75,8 +76,8 @@ class Tsbs:
         return [
             "## TSBS",
             f"""The [Time Series Benchmark Suite](https://github.com/timescale/tsbs) (commit {self.version}) runs
-            unchanged. Its case `cpu-only` has a day of {count:,} hosts, each of which reports ten values every 10 s.
-            Millrace is measured with the suite's programs for InfluxDB, over TLS and with a token. The peers are
+            unchanged. Its case `cpu-only` has {DAYS} days of {count:,} hosts, each of which reports ten values every
+            10 s. Millrace is measured with the suite's programs for InfluxDB, over TLS and with a token. The peers are
             {peers}. Each is one node without TLS. Neither Millrace nor InfluxDB caches results, so VictoriaMetrics's
             cache is off. All of Millrace's three nodes share the cores with the client. The suite's other cases and
             databases were not measured.""",

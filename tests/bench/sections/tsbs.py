@@ -20,14 +20,13 @@ from harness import TIMEOUT, must, run, wait_until
 from harness.managed import strict_context
 from queries.servers import Digest, digest_of_influxql, digest_of_prometheus
 from report_text import OWN, PEERS, SINGLE
-from report_tsbs import BURN_IN, DATA, LOAD, QUERIES, QUERY, TSBS_PEERS, WITHOUT_PROMQL, hosts
+from report_tsbs import BURN_IN, DATA, DAYS, LOAD, QUERIES, QUERY, TSBS_PEERS, WITHOUT_PROMQL, hosts
 
 from .servers import Plan, installed, managed_site, new_server
 
-VALUES_OF_A_HOST = 24 * 360 * 10
-DAY = "--timestamp-start=2016-01-01T00:00:00Z", "--timestamp-end=2016-01-02T00:00:00Z"
-# The queries of 24 hours need a longer range than that.
-QUERY_DAY = DAY[0], "--timestamp-end=2016-01-02T00:00:01Z"
+VALUES_OF_A_HOST = DAYS * 24 * 360 * 10
+END = f"2016-01-{1 + DAYS:02}T00:00:00Z"
+PERIOD = "--timestamp-start=2016-01-01T00:00:00Z", f"--timestamp-end={END}"
 
 
 @dataclasses.dataclass
@@ -106,8 +105,8 @@ def stored_values(target: Target) -> int:
     if target.format == "influx":
         query = urllib.parse.urlencode({"db": "benchmark", "q": "SELECT count(*) FROM cpu"})
         return int(digest_of_influxql(target.get(f"/query?{query}"))[1])
-    query = urllib.parse.urlencode({"query": 'sum(count_over_time({hostname!=""}[2d]) keep_metric_names)',
-                                    "time": "2016-01-02T12:00:00Z"})
+    query = urllib.parse.urlencode({"query": f'sum(count_over_time({{hostname!=""}}[{DAYS + 1}d]) keep_metric_names)',
+                                    "time": END})
     return int(digest_of_prometheus("", target.get(f"/api/v1/query?{query}").replace(b"\n", b""))[1])
 
 
@@ -139,7 +138,7 @@ def query_times(target: Target, folder: pathlib.Path, scale: int) -> dict[str, A
         if target.format != "influx" and name in WITHOUT_PROMQL:
             continue
         file, count = folder / "queries", BURN_IN + (count if scale > 1 else 3)
-        must(run("tsbs_generate_queries", *DATA.split(), f"--scale={hosts(scale)}", *QUERY_DAY, f"--query-type={name}",
+        must(run("tsbs_generate_queries", *DATA.split(), f"--scale={hosts(scale)}", *PERIOD, f"--query-type={name}",
                  f"--format={target.format}", f"--queries={count}", f"--file={file}"))
         options = [f"--file={file}", f"--urls={target.query_url}", *QUERY.split(), "--print-interval=0"]
         digests[name] = first_response(target, options)
@@ -165,8 +164,8 @@ def tsbs(plan: Plan) -> dict[str, Any]:
     servers = {}
     with tempfile.TemporaryDirectory(prefix="millrace-tsbs.") as name:
         folder, count = pathlib.Path(name), hosts(plan.scale)
-        must(run("tsbs_generate_data", *DATA.split(), f"--scale={count}", *DAY, "--log-interval=10s", "--format=influx",
-                 f"--file={folder}/data", timeout=10 * TIMEOUT))
+        must(run("tsbs_generate_data", *DATA.split(), f"--scale={count}", *PERIOD, "--log-interval=10s",
+                 "--format=influx", f"--file={folder}/data", timeout=10 * TIMEOUT))
         must(run("sync", folder / "data"))  # Otherwise, the first server's syncs would wait for this file.
         for server, started in targets.items():
             with started as target:
