@@ -68,15 +68,19 @@ static enum err add_tagged(struct payload *payload, struct payload_time time,
 static enum err add_point(struct payload *payload, uint32_t parent, struct json_node *point)
 {
     struct payload_time time = payload_reading_enter(payload, parent);
-    struct json_node *stamp = payload_member_scan(point).of[PAYLOAD_ROLE_TIME];
+    struct payload_members members = payload_member_scan(point);
+    struct json_node *stamp = members.of[PAYLOAD_ROLE_TIME];
     struct json_node *table = table_of_point(point);
 
     table->is_placed = true; /* Or the rule overrides it. */
     if (!payload->has_table)
         payload->table = table->field.text;
-    payload_reading_time(payload, stamp, &time);
+    if (!members.is_time_used)
+        payload_reading_time(payload, stamp, &time);
     if (stamp != NULL && !stamp->is_used && stamp->kind != JSON_KIND_NULL)
-        payload_build_leave_out(payload, stamp->field.name, "it is not a usable time");
+        payload_build_leave_out(payload, stamp->field.name,
+                                members.is_time_used ? "its point has another timestamp"
+                                                     : "it is not a usable time");
     return add_tagged(payload, time, get(point, "fields", JSON_KIND_OBJECT),
                       get(point, "tags", JSON_KIND_OBJECT));
 }

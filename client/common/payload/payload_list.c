@@ -351,10 +351,21 @@ static bool has_quality(const struct payload_members *members)
     return mark != NULL && !payload_member_is(mark, "status");
 }
 
+/* payload_time_find() has looked for the timestamp of an array's element, and has explained the
+ * common names that it could not use. If `stamp` replaced a timestamp that it found, no row would
+ * show that one. Only OPC UA defines that its timestamps precede those of the message. */
+static bool is_time_settled(const struct json_node *stamp, struct payload_time found)
+{
+    static const char *const common[] = {"time", "timestamp", "ts", NULL};
+    static const char *const opcua[] = {"sourcetimestamp", "servertimestamp", NULL};
+
+    return payload_member_among(stamp->field.name, common) >= 0 ||
+           (found.is_own && payload_member_among(stamp->field.name, opcua) < 0);
+}
+
 enum err payload_list_add_object(struct payload *payload, uint32_t parent, struct slice name,
                                  struct json_node *object, bool is_element)
 {
-    static const char *const common_times[] = {"time", "timestamp", "ts", NULL};
     struct payload_members members = payload_member_scan(object);
     const struct json_node *stamp = members.of[PAYLOAD_ROLE_TIME];
     struct json_node *label = name_of(&members), *value = members.of[PAYLOAD_ROLE_VALUE];
@@ -380,8 +391,8 @@ enum err payload_list_add_object(struct payload *payload, uint32_t parent, struc
             return ERR_END;
         return add_owned(payload, time, name, object, label);
     }
-    if (is_element && stamp != NULL && payload_member_among(stamp->field.name, common_times) >= 0)
-        members.of[PAYLOAD_ROLE_TIME] = NULL; /* payload_time_find() has explained it. */
+    if (is_element && stamp != NULL && is_time_settled(stamp, time))
+        members.of[PAYLOAD_ROLE_TIME] = NULL;
     /* The records of an array are a nanosecond apart, but different names can share a row. */
     return add_reading(payload, time.is_own ? time : (struct payload_time){0}, name, &members);
 }

@@ -166,6 +166,7 @@ struct payload_members payload_member_scan(struct json_node *record)
 
         if (member->is_used) {
             members.is_name_used |= role == PAYLOAD_ROLE_NAME;
+            members.is_time_used |= role == PAYLOAD_ROLE_TIME;
         } else if (role == PAYLOAD_ROLES) {
             members.others++;
         } else if (members.of[role] == NULL || rank < ranks[role]) {

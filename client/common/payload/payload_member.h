@@ -40,6 +40,7 @@ struct payload_members {
     struct json_node *of[PAYLOAD_ROLES]; /* The best one of each role; NULL: there is none. */
     uint32_t others;                     /* Members without a role. */
     bool is_name_used;                   /* A rule has taken a name for a tag. */
+    bool is_time_used;                   /* The record has been given its timestamp. */
 };
 
 struct payload_members payload_member_scan(struct json_node *record);

@@ -215,6 +215,20 @@ Test(payload_account, a_scalar_that_a_decoder_has_no_place_for_is_left_out)
     expect_json("a", "{'Value':1,'SourceTimestamp':'soon'}", "a,topic=a value=1", 1, 0);
 }
 
+Test(payload_account, a_second_timestamp_of_a_record_does_not_replace_the_first)
+{
+    static const char dated[] = "a,topic=a x=1,x_t=1799990004 1799990006000000000";
+
+    expect_json("a", "[{'name':'x','value':1,'t':1799990004,'Time':1799990006}]", dated, 0, 0);
+    expect_json("a", "{'data':[{'name':'x','value':1,'t':1799990004,'Time':1799990006}]}", dated, 0,
+                0);
+    expect_json("a",
+                "{'measurement':'m','fields':{'x':1},'timestamp':1799990004,'time':1799990006}",
+                "m,topic=a x=1 1799990006000000000", 1, 0);
+    use_rules("[{topic: a, time: at}]");
+    expect_json("a", "[{'name':'x','value':1,'t':1799990004,'at':1799990006}]", dated, 0, 0);
+}
+
 Test(payload_account, a_rule_ignores_what_it_does_not_select)
 {
     use_rules("[{topic: a, fields: [x]}]");
