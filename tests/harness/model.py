@@ -110,7 +110,6 @@ class Place(End):
                       self.cluster.nodes[0].dir))
         self.cluster.start()
         self.rows, self.rollups = dict(self.backup.rows), copy.deepcopy(self.backup.rollups)
-        self.rollups.late.clear()  # A query that starts over cannot tell them from the rows that it has summed up.
 
     def reinstall(self) -> None:
         self.cluster.close()

@@ -166,11 +166,12 @@ static enum err load_progress(struct round *round, struct job_env *env, struct r
     int64_t before_ns;
 
     *progress = (struct rollup_progress){.id = query->parsed.stored.id, .horizon_ns = INT64_MIN};
-    query->is_listed = arena_take(&round->arena, env->shards, sizeof *query->is_listed);
-    if (query->is_listed == NULL)
+    query->listings = arena_take(&round->arena, env->shards, sizeof *query->listings);
+    if (query->listings == NULL)
         return env->memory.refused;
-    query->is_new = true;
+    query->starts_over = true;
     for (uint32_t i = 0; i < env->shards; i++) {
+        struct round_listing *listing = &query->listings[i];
         struct rollup_head head;
         enum err err = rollup_state_head(round->shards[i].state, &head);
 
@@ -178,8 +179,9 @@ static enum err load_progress(struct round *round, struct job_env *env, struct r
             err = rollup_state_merge(round->shards[i].state, progress);
         if (err != ERR_OK && err != ERR_END)
             return err;
-        query->is_listed[i] = err == ERR_OK && head.producer == round->head.producer;
-        query->is_new &= !query->is_listed[i];
+        listing->is_listed = err == ERR_OK;
+        listing->reads_all = !listing->is_listed || head.producer != round->head.producer;
+        query->starts_over &= listing->reads_all;
     }
     /* Such a horizon dates from a time when the clocks were ahead. */
     if (progress->horizon_ns > env->now_ns)
@@ -310,30 +312,42 @@ void influxql_round_lose_unread(const struct round *round, struct round_query *q
 {
     const struct mark_gap *unread = &round->shards[shard].unread;
 
-    if (unread->count > 0 && query->is_listed[shard])
+    if (unread->count > 0 && query->listings[shard].is_listed)
         rollup_windows_add(
             &query->lost,
             rollup_windows_common(range, rollup_windows_around(&query->parsed.windows,
                                                                unread->first_ns, unread->last_ns)));
 }
 
-/* Add the windows that this round has lost to the query's total. Two cases are reported only as
- * skipped: a new query has not lost the windows whose rows were gone before it began, and a frozen
- * window that is still open would otherwise count again in every round. */
-static void count_lost(struct round_query *query)
+/* A frozen window that is still open is found in every round, but counts only once. */
+static void add_lost(struct round_query *query, struct rollup_range range)
 {
     struct rollup_lost *total = &query->progress.lost;
+    uint64_t count;
 
+    if (rollup_windows_is_empty(range))
+        return;
+    count = rollup_windows_count(&query->parsed.windows, range);
+    if (count > 1 || total->count == 0 || range.to_ns != total->range.to_ns)
+        *total =
+            (struct rollup_lost){total->count + count, rollup_windows_span(total->range, range)};
+}
+
+/* Add the windows that this round has lost to the query's total. A query that starts over visits
+ * every window, including those that were frozen or incomplete before. Unless they have changed, it
+ * has lost nothing in them, and they are reported only as skipped. */
+static void count_lost(struct round_query *query)
+{
     while (query->lost.count > 0) {
         struct rollup_range range = query->lost.ranges[--query->lost.count];
         uint64_t count = rollup_windows_count(&query->parsed.windows, range);
-        bool is_repeated = count == 1 && total->count > 0 && range.to_ns == total->range.to_ns;
 
         query->report.skipped += count;
         metric_add(METRIC_ROLLUP_SKIPPED, count);
-        if (!query->is_new && !is_repeated)
-            *total = (struct rollup_lost){total->count + count,
-                                          rollup_windows_span(total->range, range)};
+        if (!query->starts_over)
+            add_lost(query, range);
+        for (uint32_t i = query->changed.count; query->starts_over && i-- > 0;)
+            add_lost(query, rollup_windows_common(range, query->changed.ranges[i]));
     }
 }
 

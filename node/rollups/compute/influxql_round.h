@@ -14,8 +14,8 @@
  * Fence    The job must run with a fence that was opened on all shards before it started. After
  *          `fence_lost` or a cancellation, the next round needs a new fence.
  * Restore  A backup or a recovery may combine a mark with a target that lacks rows which the mark
- *          counts as computed. Marks that another producer has saved therefore count as if they had
- *          read nothing.
+ *          counts as computed. After marks that another producer has saved, the queries therefore
+ *          compute all windows again. Those marks still show which windows have changed.
  * Limits   Each query that is due computes for about a second, newest windows first. The windows
  *          that remain are its backlog. An error in one query does not stop the others.
  * Thread   The job's.

@@ -35,15 +35,22 @@ struct round_shard {
     struct mark_gap unread; /* Rows that were removed unread since the last round. */
 };
 
+/** What the mark of one shard says about a query. */
+struct round_listing {
+    bool is_listed; /* The query has read up to the mark's log index. */
+    bool reads_all; /* It is not listed, or its results may be missing, as after a restore. */
+};
+
 struct round_query {
     struct continuous_query parsed;
     struct rollup_progress progress;
-    /* For each shard, whether the query has read up to that shard's mark. The array is in the
-     * round's arena. */
-    bool *is_listed;
-    bool is_new; /* The query has not read anything in any shard yet. */
+    struct round_listing *listings; /* One for each shard, in the round's arena. */
+    bool starts_over;               /* The query reads all rows of every shard. */
     bool clears; /* A delete has removed rows from windows that the query has computed. */
     struct rollup_windows lost; /* The windows that this round has found to have missed a change. */
+    /* The windows that are known to have changed since the query last computed them. If it starts
+     * over, the others are pending too, but have missed nothing. */
+    struct rollup_windows changed;
     struct influxql_round_report report;
 };
 
@@ -56,7 +63,7 @@ struct round_table {
 
 struct round_scan {
     uint32_t shard;
-    bool for_new; /* This pass serves the queries that the shard's mark does not list. */
+    bool for_new;                /* This pass serves the queries that read all rows of the shard. */
     uint32_t table_at, query_at; /* The table and the query to examine next. */
     bool had_rows;               /* A pass over this shard has found changed rows. */
     uint64_t began_ns;           /* When the scan began, by clk_now_ns(). */

@@ -8,8 +8,8 @@
  * rows by window only spares the windows between a late row and the live ones, so it is skipped
  * where it would save nothing or take too long.
  *
- * Each shard gets two passes. The second is for the queries that its mark does not list, and covers
- * all rows of the shard.
+ * Each shard gets two passes. The first finds the changes after its mark. The second covers all
+ * rows of the shard, for the queries that are new or have to start over.
  */
 #include "node/rollups/compute/influxql_round_internal.h"
 
@@ -50,6 +50,8 @@ static void add_times(struct round *round, struct round_query *query, int64_t fi
         rollup_windows_is_empty(progress->seen) || range.from_ns < progress->seen.from_ns;
     progress->seen = rollup_windows_span(progress->seen, range);
     rollup_windows_add(&progress->pending, range);
+    if (!round->scan.for_new)
+        rollup_windows_add(&query->changed, range);
 }
 
 static enum job_next request_changes(struct round *round, struct job_env *env,
@@ -73,7 +75,9 @@ static enum job_next request_changes(struct round *round, struct job_env *env,
 
 static bool is_in_pass(const struct round *round, const struct round_query *query)
 {
-    return query->is_listed[round->scan.shard] != round->scan.for_new;
+    const struct round_listing *listing = &query->listings[round->scan.shard];
+
+    return round->scan.for_new ? listing->reads_all : listing->is_listed;
 }
 
 static bool is_worth_counting(const struct round *round, const struct round_query *query,
@@ -189,12 +193,26 @@ static void end_pass(struct round *round, struct job_env *env)
     scan->shard++;
 }
 
+/* Whatever is pending or lost before the scan is due to an earlier change, a delete or
+ * retention. */
+static void begin_scan(struct round *round)
+{
+    round->scan.began_ns = clk_now_ns();
+    for (uint32_t i = 0; i < round->query_count; i++) {
+        struct round_query *query = &round->queries[i];
+
+        query->changed = query->progress.pending;
+        for (uint32_t at = 0; at < query->lost.count; at++)
+            rollup_windows_add(&query->changed, query->lost.ranges[at]);
+    }
+}
+
 enum err influxql_round_scan(struct round *round, struct job_env *env, enum job_next *ret_next)
 {
     struct round_scan *scan = &round->scan;
 
     if (!round->awaits)
-        scan->began_ns = clk_now_ns();
+        begin_scan(round);
     for (; scan->shard < env->shards; end_pass(round, env)) {
         enum err err = ERR_OK;
 

@@ -596,6 +596,34 @@ Test(influxql_round, released_windows_are_computed_and_the_others_stay_frozen)
     cr_assert_str_eq(sums(), HEAD "t,host=a,0,1\nt,host=a,60,5\nt,host=a,120,1\n");
 }
 
+Test(influxql_round, a_restored_site_counts_only_the_frozen_windows_that_have_changed)
+{
+    struct influxql_round_request request = request_for("raw");
+    uint64_t before;
+
+    freeze_three_windows();
+    before = settle("raw").lost.count;
+    request.producer++;
+    cr_assert_eq(run_with(request, NULL, NULL).reports[0].lost.count, before);
+    put("t,host=a", 16, 70);
+    request.producer++;
+    cr_assert_eq(run_with(request, NULL, NULL).reports[0].lost.count, before + 1);
+    (void)execute("DELETE FROM t WHERE time = 1s");
+    request.producer++;
+    cr_assert_gt(run_with(request, NULL, NULL).reports[0].lost.count, before + 1);
+}
+
+Test(influxql_round, a_release_does_not_hide_a_late_row_of_a_window_that_stays_frozen)
+{
+    uint64_t before;
+
+    freeze_three_windows();
+    before = settle("raw").lost.count;
+    put("t,host=a", 16, 10);
+    (void)execute(RELEASE "FROM t WHERE time >= 60s AND time < 120s");
+    cr_assert_eq(settle("raw").lost.count, before + 1);
+}
+
 static enum err run_a_round_between(void *commands, struct job_env *env, enum job_next request)
 {
     (void)env;
