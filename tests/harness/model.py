@@ -162,6 +162,13 @@ class Plant(Place):
             self.model.kill(self.gateway)
         self.gateway = None
 
+    def change_members(self) -> None:
+        """A gateway that has not joined by invitation keeps only the addresses in its file, which may all be gone."""
+        super().change_members()
+        if self.gateway and len(self.cluster.nodes) == 1:
+            self.kill_gateway()
+            self.gateway = self.start_gateway(self.cluster)
+
     def status(self) -> dict[str, Any]:
         return uplink_status(self)
 
@@ -519,6 +526,9 @@ class Model:
 
     def close_cycle(self, plant: Plant) -> None:
         """The center sends its database back to a site. That must stop with an error, and change nothing."""
+        # If a clone has taken the site's tag, there is no cycle. The uplink finds that out only when it has a row to
+        # send, and the model then accepts it again.
+        self.write_rows(plant, ROWS[:1])
         self.settle(plant)
         gateway = self.start_gateway(self.center.cluster, name="back", database="fleet", into="plant",
                                      to=plant.cluster.natives())

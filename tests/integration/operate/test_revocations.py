@@ -157,7 +157,8 @@ class Trial:
             return inviter and inviter.roles == "admin" and set(invitation.inviter_tokens) <= set(inviter.tokens)
 
         for invitation in self.invitations:
-            if invitation.inviter and not has_inviter(invitation):
+            is_overtaken = not invitation.before and invitation.name in self.state.clients
+            if is_overtaken or invitation.inviter and not has_inviter(invitation):
                 invitation.roles = None
 
     def cancel_invitations(self):
