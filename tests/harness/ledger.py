@@ -43,7 +43,7 @@ def is_rolled_up(key: Key) -> bool:
 
 def windows_of(keys: Iterable[Key], whole_rows: bool = True) -> set[Key]:
     """The windows that lose a row or a value. A whole row counts even if it no longer has the field that is summed."""
-    return {window_of(key) for key in keys if is_rolled_up(key._replace(field="v") if whole_rows else key)}
+    return set(map(window_of, filter(is_rolled_up, (key._replace(field="v") if whole_rows else key for key in keys))))
 
 
 def sums_of(values: Values) -> Values:
