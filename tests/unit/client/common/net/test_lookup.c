@@ -116,7 +116,8 @@ Test(lookup, rejects_a_name_that_is_too_long)
     cr_assert_eq(look_up(host), EAI_NONAME);
 }
 
-#ifndef __SANITIZE_THREAD__ /* It supports no threads in the child of a process with several. */
+/* TSan and qemu-user abort when the child of a process with several threads starts a thread. */
+#if !defined(__SANITIZE_THREAD__) && !defined(EMULATED)
 Test(lookup, a_child_process_does_not_wait_for_the_threads_of_its_parent)
 {
     int status;
