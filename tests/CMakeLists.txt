@@ -32,8 +32,19 @@ endif()
 add_subdirectory(support)
 add_custom_target(unit_tests)
 
-add_library(criterion_start OBJECT support/criterion_start.c)
-target_link_libraries(criterion_start PUBLIC PkgConfig::CRITERION PRIVATE warnings)
+# The loader takes support/criterion_start.c for libgit2, because it has the name that Criterion asks
+# for. It has its own folder, so that no other program finds it.
+add_library(criterion_start INTERFACE)
+execute_process(COMMAND ${CMAKE_OBJDUMP} -p ${CRITERION_LINK_LIBRARIES} OUTPUT_VARIABLE headers ERROR_QUIET)
+if(headers MATCHES "NEEDED +libgit2[.]so[.]([0-9.]+)")
+    add_library(git2_stub SHARED support/criterion_start.c)
+    set_target_properties(git2_stub PROPERTIES OUTPUT_NAME git2 SOVERSION ${CMAKE_MATCH_1}
+        LIBRARY_OUTPUT_DIRECTORY ${CMAKE_CURRENT_BINARY_DIR}/git2_stub)
+    target_link_libraries(git2_stub PRIVATE warnings)
+    target_link_libraries(criterion_start INTERFACE
+        -Wl,--push-state,--no-as-needed git2_stub -Wl,--pop-state)
+endif()
+target_link_libraries(criterion_start INTERFACE PkgConfig::CRITERION)
 
 # LeakSanitizer reports when a test's process exits. By then Criterion has counted the test as
 # passed, and it exits with 0, so the report itself has to fail the test.

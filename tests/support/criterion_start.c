@@ -1,11 +1,12 @@
 /*
- * Criterion starts a process for each test, and initializes libgit2 in it, which parses all of the
- * system's CA certificates. That takes longer than most tests. Criterion needs the library only to
- * print the differences in its newer style of assertions, which no test uses, so these definitions
- * take the place of the library's.
+ * Criterion starts a process for each test. That process loads libgit2 with a dozen libraries that
+ * it depends on, and parses all of the system's CA certificates, which takes longer than most
+ * tests. Criterion needs libgit2 only to print the differences in its newer style of assertions,
+ * which no test uses, so the tests load this file in place of the library.
  */
 int git_libgit2_init(void);
 int git_libgit2_shutdown(void);
+int git_diff_buffers(void);
 
 int git_libgit2_init(void)
 {
@@ -15,4 +16,10 @@ int git_libgit2_init(void)
 int git_libgit2_shutdown(void)
 {
     return 0;
+}
+
+/** Fail, whatever the arguments are. */
+int git_diff_buffers(void)
+{
+    return -1;
 }
