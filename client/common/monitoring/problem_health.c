@@ -100,7 +100,7 @@ static bool stalls(const struct survey *survey, const struct surveyed *node)
     size_t others = 0, better = 0;
 
     if (problem_integer(node->report, "stalls") < STALLS_MIN ||
-        repeated_stall_ms(node) < STALLED_MS_MIN)
+        repeated_stall_ms(node) < (double)STALLED_MS_MIN)
         return false;
     for (size_t at = 0; at < survey->count; at++) {
         double share = stalled_share(&survey->nodes[at]);
@@ -108,7 +108,7 @@ static bool stalls(const struct survey *survey, const struct surveyed *node)
         if (&survey->nodes[at] == node || share < 0)
             continue;
         others++;
-        better += share * STALL_FACTOR < stalled_share(node);
+        better += share * (double)STALL_FACTOR < stalled_share(node);
     }
     return 2 * better > others;
 }
