@@ -12,6 +12,9 @@
 #pragma GCC system_header
 #ifdef __clang__
 #pragma clang diagnostic ignored "-Wgnu-zero-variadic-macro-arguments"
+#if __has_warning("-Wc23-extensions") /* This is that warning's name in clang 19. */
+#pragma clang diagnostic ignored "-Wc23-extensions"
+#endif
 #endif
 
 #include <criterion/criterion.h>
