@@ -145,9 +145,12 @@ class Plant(Place):
         self.connect()
 
     def admit(self) -> None:
+        """A restored center has the tokens of its backup, and a client can have only two."""
         center = self.model.center
         center.admin("role", "set", self.name, "writer", "--db", "fleet", "--tag", f"site={self.name}")
-        self.token.write_text(center.admin("token", "add", self.name))
+        if "has 2 tokens" in (added := center.run("token", "add", self.name)).stderr:
+            center.admin("token", "drop", self.name)
+        self.token.write_text(added.stdout if added.returncode == 0 else center.admin("token", "add", self.name))
 
     def start_gateway(self, cluster: Cluster) -> Gateway:
         return self.model.start_gateway(cluster, name="hq", database="plant", to=self.link.address, into="fleet",
