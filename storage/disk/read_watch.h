@@ -16,7 +16,7 @@
 #include <stdint.h>
 
 /* A read waits far less on a disk that is just busy. The limit must leave a leader the time to hand
- * over, because the other nodes have to answer queries again within 10 s of the fault. */
+ * over, because the other nodes have to serve queries again within 10 s of the fault. */
 enum { READ_WATCH_HANG_MS = 8000 };
 
 /** Call this before a read, and pass the result to read_watch_end() on the same thread. */
