@@ -1,5 +1,5 @@
 cmake_minimum_required(VERSION 3.25)
-project(millrace VERSION 0.14.0 LANGUAGES C)
+project(millrace VERSION 0.15.0 LANGUAGES C)
 
 # A project that fetches this one gets the library, and sees none of the targets and flags below.
 if(NOT PROJECT_IS_TOP_LEVEL)

@@ -1,7 +1,7 @@
 ---
 # Brings all sites to millrace_version, one node of each site at a time, while they take writes.
 #
-#     ansible-playbook -i INVENTORY playbooks/upgrade.yml -e millrace_version=0.14.0 [--limit site_harbour]
+#     ansible-playbook -i INVENTORY playbooks/upgrade.yml -e millrace_version=0.15.0 [--limit site_harbour]
 #
 # With -e millrace_finalize=true the upgrade is ended at once, and there is no way back to a release of a lower level.
 - name: Upgrade

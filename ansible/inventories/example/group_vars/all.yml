@@ -1,6 +1,6 @@
 ---
 ansible_user: deploy
-millrace_version: 0.14.0
+millrace_version: 0.15.0
 # Each site gets its own CA. Its site.key and ca.crt are kept in .pki/site_NAME/ beside this inventory.
 millrace_managed: true
 millrace_monitoring: true
