@@ -80,7 +80,7 @@
     that: millrace_installed != '' or millrace_running | length == 0
     fail_msg: >-
       {{ inventory_hostname }} runs a node that was installed by hand.
-      docs/reference/older-releases.md says how it gets the package.
+      docs/operate/upgrading.md says how it gets the package.
     quiet: true
 
 - name: A node that runs is upgraded by the playbook for it
