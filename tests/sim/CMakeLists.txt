@@ -78,7 +78,7 @@ sim_finds(disks 1 "DISKS: " LEAVE:7 SHY:64 COMPARE:3 HOLD:63 PROBE:43 FIT:2 ORDE
     REFUSE:26 BACKLOG:62)
 sim_finds(charter 4 "${any}" NODES:16 SHARDS:9 PRODUCERS:1 START:9 LEARN:18 PEERS:1)
 sim_finds(witness 4 "${any}" OLD:1 POSITION:1 REMEMBER:7 GRACE:1 FORK:7 LAST:7 GENERATION:1)
-sim_finds(leaders 1 "LEADERS: " DECLINE:12 GATHER:1 UNWELL:2 PROBATION:55 INVITE:30 OLDER:6 STALL:8)
+sim_finds(leaders 1 "LEADERS: " DECLINE:12 GATHER:1 UNWELL:11 PROBATION:3 INVITE:8 STALL:92)
 
 # The same with changing members. The search starts at a seed that is known to find it, and ends at
 # the first finding. If a change makes such a test slow, put the seed that it prints here.
@@ -103,7 +103,7 @@ sim_members_finds(members --members ADMIT:1 LOST:3 EARLY:725 SURPLUS:3083 TAIL:2
     LIST:9 CONFIRM:8 FENCE:2651 MANAGE:161 VERIFY:5)
 
 # The same for the library's rules. Each search ends at its first finding, within a few seeds.
-foreach(rule EMPTY DEADLINE IDS EPOCH)
+foreach(rule EMPTY DEADLINE IDS)
     if(SANITIZE)
         break()
     endif()

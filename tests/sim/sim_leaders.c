@@ -1,23 +1,20 @@
 #include <string.h>
 
-#include "client/common/protocol/level.h"
 #include "node/cluster/membership/leadership.h"
 #include "replication/raft/disk_health.h"
 #include "replication/raft/group_announce.h"
 #include "replication/raft/group_timeout.h"
 #include "storage/base/check.h"
-#include "storage/base/integers.h"
 #include "tests/sim/sim_leaders_internal.h"
 
 enum {
     TICK_MS = LEADER_HEALTH_TICK_MS,
-    OLD_REBALANCE_MS = 3000,
     BROKER_MS = 2500, /* The product waits longer for a broker. */
     LEAVE_AGAIN_MS = 1000,
     LARGE_REPLICAS = 3,
 };
 
-enum rule { ALL_ON, DECLINE, GATHER, UNWELL, PROBATION, INVITE, OLDER, STALL, RULES_END };
+enum rule { ALL_ON, DECLINE, GATHER, UNWELL, PROBATION, INVITE, STALL, RULES_END };
 
 static bool enabled;
 static enum rule off;
@@ -26,7 +23,7 @@ static struct sim_leaders site;
 bool sim_leaders_choose(const char *rule)
 {
     static const char *const names[RULES_END] = {"",          "DECLINE", "GATHER", "UNWELL",
-                                                 "PROBATION", "INVITE",  "OLDER",  "STALL"};
+                                                 "PROBATION", "INVITE",  "STALL"};
 
     enabled = true;
     for (int i = DECLINE; rule != NULL && i < RULES_END; i++)
@@ -72,13 +69,10 @@ static void spread_leaders(const struct sim *sim, struct members *members)
 void sim_leaders_begin(struct sim *sim)
 {
     struct options options = {.cluster.node_count = sim->node_count};
-    bool upgrading;
 
     if (!enabled)
         return;
     memset(&site, 0, sizeof site);
-    upgrading = sim_chance(sim, 1, 3);
-    site.old_level = sim_chance(sim, 1, 3) ? LEVEL_ONE_LEADER - 1 : LEVEL_ONE_LEADER;
     site.is_large = sim->node_count > LARGE_REPLICAS && sim_chance(sim, 3, 4);
     sim->group_count = SIM_GROUPS_MAX;
     for (uint32_t i = 0; i < sim->node_count; i++) {
@@ -87,7 +81,6 @@ void sim_leaders_begin(struct sim *sim)
         members_init(&site.machines[i].members, &options);
         if (site.is_large)
             spread_leaders(sim, &site.machines[i].members);
-        site.machines[i].old = upgrading && sim_chance(sim, 2, 3);
     }
 }
 
@@ -103,7 +96,6 @@ static void receive_declines(struct sim *sim, uint32_t at)
         struct peer_health *health = &members->list[slot].health;
         bool connected = sim->nodes[from].up && !sim->cut[at][from] && !sim->cut[from][at];
 
-        health->level = !connected ? 0 : site.machines[from].old ? site.old_level : LEVEL;
         if (!connected || off == DECLINE)
             continue;
         for (uint32_t k = 0; k < sim->group_count; k++)
@@ -112,13 +104,7 @@ static void receive_declines(struct sim *sim, uint32_t at)
     }
 }
 
-static bool sends_reports(uint64_t server)
-{
-    return !site.machines[server - 1].old || off == OLDER;
-}
-
-/* As node/cluster/health/disk_watch.c. An older release sends only the report on its disk, for
- * which one byte stands here. */
+/* As node/cluster/health/disk_watch.c. */
 static void assess(struct sim *sim, struct sim_node *node, struct sim_machine *machine)
 {
     static const uint32_t ignored[RULES_END] = {
@@ -139,9 +125,7 @@ static void assess(struct sim *sim, struct sim_node *node, struct sim_machine *m
         machine->members.list[slot].health.rating &= ~ignored[off];
         if (id == node->server)
             continue;
-        bytes_put_u8(&bytes, 0);
-        if (sends_reports(node->server) && sends_reports(id))
-            leader_health_put_report(&report, &bytes);
+        leader_health_put_report(&report, &bytes);
         CHECK(!bytes.failed);
         sim_net_send_note(sim, &node->replicas[0], id, bytes.data, bytes.size);
         bytes_fini(&bytes);
@@ -155,45 +139,12 @@ bool sim_leaders_receive(struct sim *sim, const struct sim_mail *mail)
 
     if (!enabled || !mail->note)
         return true;
-    if (mail->size > 1)
-        CHECK(leader_health_get_report(reader_on(mail->bytes + 1, mail->size - 1), &report) ==
-              ERR_OK);
-    leader_health_receive(&machine->health, &machine->members, mail->from,
-                          mail->size > 1 ? &report : NULL, sim->now_ms);
+    CHECK(leader_health_get_report(reader_on(mail->bytes, mail->size), &report) == ERR_OK);
+    leader_health_receive(&machine->health, &machine->members, mail->from, &report, sim->now_ms);
     return false;
 }
 
 /* ---- Transfers ----------------------------------------------------------------------------- */
-
-static bool is_healthy(const struct members *members, const struct group_state *state,
-                       uint64_t server, uint64_t now_ms)
-{
-    for (uint32_t i = 0; i < state->servers; i++)
-        if (state->peers[i].server == server)
-            return state->peers[i].online &&
-                   state->peers[i].match + LEADERSHIP_LAG_MAX >= state->last &&
-                   peer_health_seal_request(members_health(members, server), state->number,
-                                            now_ms) == 0;
-    return false;
-}
-
-/* Releases before 0.13.0 spread all groups. That one has priorities for the shards of a small site:
- * node 2 comes first, and the others follow in turn. */
-static uint64_t rebalance_as_before(const struct sim *sim, const struct members *members,
-                                    const struct group_state *state)
-{
-    bool has_priorities = site.old_level == LEVEL_ONE_LEADER && !site.is_large && state->number > 0;
-
-    for (uint32_t turn = 0; turn < (has_priorities ? sim->node_count : 1); turn++) {
-        uint64_t server = (has_priorities ? 1 + turn : state->number) % sim->node_count + 1;
-
-        if (server == state->server)
-            return 0;
-        if (is_healthy(members, state, server, sim->now_ms))
-            return server;
-    }
-    return 0;
-}
 
 /* As node/cluster/replica/replica_hand_over.c. */
 static uint64_t choose(const struct sim *sim, const struct sim_machine *machine,
@@ -207,10 +158,6 @@ static uint64_t choose(const struct sim *sim, const struct sim_machine *machine,
         return leadership_any_successor(members, state, now_ms);
     if (site.lacks_broker && state->number == 0)
         return led_ms >= BROKER_MS ? leadership_next_successor(members, state, now_ms) : 0;
-    if (machine->old)
-        return min_u64(led_ms, tried_ms) >= OLD_REBALANCE_MS
-                   ? rebalance_as_before(sim, members, state)
-                   : 0;
     if (leadership_is_unwell(members))
         return tried_ms >= LEAVE_AGAIN_MS ? leadership_better_successor(members, state, now_ms) : 0;
     return led_ms >= LEADERSHIP_SETTLE_MS && tried_ms >= LEADERSHIP_RETRY_MS
@@ -262,8 +209,7 @@ uint64_t sim_leaders_scanner(const struct sim *sim, const struct sim_replica *le
     group_state(leader->group, &state);
     if (!state.ready || leader->number == 0)
         return 0;
-    return leadership_scanner(&machine->members, &state, sim->group_count - 1, site.old_level,
-                              sim->now_ms);
+    return leadership_scanner(&machine->members, &state, sim->group_count - 1, sim->now_ms);
 }
 
 /* As node/worker_turn.c. Raft's invariants have to hold with early campaigns, and with the
@@ -298,7 +244,6 @@ void sim_leaders_turn(struct sim *sim)
         if (!sim->calm && sim_chance(sim, 1, 40 * TICK_MS))
             machine->drained = !machine->drained;
         if (!node->up && machine->tick_ms != 0) {
-            machine->old &= sim->calm || sim_chance(sim, 2, 3);
             machine->health = (struct leader_health){0};
             machine->tick_ms = 0;
         }

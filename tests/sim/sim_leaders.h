@@ -2,10 +2,9 @@
  * sim_leaders.h - leader placement (--leaders), decided by the product's leader_health.h and
  * leadership.h, with the adaptive election timeout of replication/raft/group_timeout.h.
  *
- * Every node lists the members in a different order. Some run an older release, with its preferred
- * leaders, until they are upgraded. Sites of five nodes may spread their leaders. Nodes are also
- * drained at random. After the faults comes a trial with one lasting fault (sim_leaders_trial.c),
- * under which leadership has to come to rest on healthy nodes.
+ * Every node lists the members in a different order. Sites of five nodes may spread their leaders.
+ * Nodes are also drained at random. After the faults comes a trial with one lasting fault
+ * (sim_leaders_trial.c), under which leadership has to come to rest on healthy nodes.
  *
  * Without --leaders, no call changes anything or draws a random number.
  */
@@ -22,7 +21,6 @@
  * UNWELL    A leader that is slow, or reaches fewer nodes than another, hands over.
  * PROBATION A node that was silent or unwell gets no groups for a while.
  * INVITE    The shards do not follow a meta leader that lacks its MQTT broker.
- * OLDER     Nor do they follow one of an older release.
  * STALL     A node's own stalls do not count toward its election timeout.
  */
 bool sim_leaders_choose(const char *rule);

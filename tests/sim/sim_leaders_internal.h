@@ -10,16 +10,15 @@
 struct sim_machine {
     struct members members;
     struct leader_health health;
-    bool old, drained;
+    bool drained;
     uint64_t started_ms, tick_ms;
     uint64_t followed_ms[SIM_GROUPS_MAX]; /* When it last did not lead. */
     uint64_t tried_ms[SIM_GROUPS_MAX];    /* When it last tried to transfer. */
 };
 
 struct sim_leaders {
-    uint32_t old_level; /* What a machine supports until it is upgraded. */
-    bool is_large;      /* The map spreads the leaders. */
-    bool lacks_broker;  /* No node reaches it, so the meta group keeps moving. */
+    bool is_large;     /* The map spreads the leaders. */
+    bool lacks_broker; /* No node reaches it, so the meta group keeps moving. */
     struct sim_machine machines[SIM_NODES_MAX];
 };
 

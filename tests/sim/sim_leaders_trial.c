@@ -38,14 +38,6 @@ struct trial {
     uint32_t victim, other; /* Indexes of nodes; the link is between them. */
 };
 
-static bool has_old_machine(const struct sim *sim)
-{
-    for (uint32_t i = 0; i < sim->node_count; i++)
-        if (sim_leaders_site()->machines[i].old)
-            return true;
-    return false;
-}
-
 /* Without --rejoin, a replica never catches up once the leader's log has left it behind. */
 static bool all_keep_up(struct sim *sim)
 {
@@ -63,13 +55,12 @@ static bool all_keep_up(struct sim *sim)
     return true;
 }
 
-/* An older release returns groups to a sick node, which no newer node can prevent. */
 static struct trial choose_trial(struct sim *sim)
 {
     struct trial trial = {.fault = (enum fault)sim_rand(sim, FAULTS)};
     const struct sim_replica *leader = sim_leader(sim, sim_rand(sim, sim->group_count));
 
-    if (sim->node_count < 3 || !all_keep_up(sim) || (has_old_machine(sim) && trial.fault > FROZEN))
+    if (sim->node_count < 3 || !all_keep_up(sim))
         trial.fault = NONE;
     /* A large site tries such a node again after each probation, at ever longer intervals. */
     if (trial.fault == THIN && sim_leaders_site()->is_large)
@@ -152,7 +143,7 @@ static void check_leaders(struct sim *sim, const struct trial *trial)
 {
     const struct sim_replica *first = sim_leader(sim, trial->fault == NO_BROKER);
     bool is_large = sim_leaders_site()->is_large;
-    bool has_homes = !has_old_machine(sim) && all_keep_up(sim);
+    bool has_homes = all_keep_up(sim);
 
     for (uint32_t k = trial->fault == NO_BROKER; k < sim->group_count; k++) {
         struct sim_replica *leader = sim_leader(sim, k);
@@ -170,7 +161,7 @@ static void check_leaders(struct sim *sim, const struct trial *trial)
 static void check_scanners(struct sim *sim, const struct trial *trial)
 {
     uint32_t scans[SIM_NODES_MAX + 1] = {0}, shard_count = sim->group_count - 1;
-    bool all_can_scan = trial->fault == NONE && sim->node_count >= 3 && !has_old_machine(sim) &&
+    bool all_can_scan = trial->fault == NONE && sim->node_count >= 3 &&
                         !sim_leaders_site()->is_large && all_keep_up(sim);
 
     for (uint32_t k = 1; k < sim->group_count; k++) {

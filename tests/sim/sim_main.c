@@ -100,7 +100,7 @@ static void usage(FILE *out)
              "  --files-off     and without this rule of tests/sim/sim_files.h\n"
              "  --disks         disks are slow, hang or are full\n"
              "  --disks-off     and without this rule of tests/sim/sim_disk.h\n"
-             "  --leaders       nodes are drained or upgraded, and then one stays sick\n"
+             "  --leaders       nodes are drained, and then one stays sick\n"
              "  --leaders-off   and without this rule of tests/sim/sim_leaders.h\n"
              "  --members       up to 12 nodes are added and removed, and replicas move;\n"
              "                  not with --store, --rejoin or --disks, or what implies them\n"

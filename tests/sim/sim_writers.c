@@ -20,8 +20,7 @@ enum {
 
 bool sim_writers_choose(struct sim_options *options, const char *rule)
 {
-    static const char *const names[SIM_WRITERS_RULES_END] = {"", "EMPTY", "DEADLINE", "IDS",
-                                                             "EPOCH"};
+    static const char *const names[SIM_WRITERS_RULES_END] = {"", "EMPTY", "DEADLINE", "IDS"};
 
     options->store = options->writers = true;
     for (uint32_t i = SIM_WRITERS_EMPTY; rule != NULL && i < SIM_WRITERS_RULES_END; i++) {
@@ -56,15 +55,14 @@ static void write_row(struct sim *sim, struct sim_writer *writer)
     sim_writers_client_write(writer, sim_writers_ledger_add(writers, write));
 }
 
-/* Let another program with the current library correct or delete the row of a failed write. */
+/* Let another program correct or delete the row of a failed write. */
 static void follow_failure(struct sim *sim, struct sim_write *failed)
 {
-    enum { CURRENT = SIM_WRITERS - 1 };
     struct sim_write write = {
         .series = failed->series, .shard = failed->shard, .time_ns = failed->time_ns};
 
     write.is_delete = sim->writers->delete_at_ms <= sim->now_ms && sim_chance(sim, 1, 2);
-    write.writer = (failed->writer + 1 + sim_rand(sim, CURRENT - 1)) % CURRENT;
+    write.writer = (failed->writer + 1 + sim_rand(sim, SIM_WRITERS - 1)) % SIM_WRITERS;
     failed->next = sim_writers_ledger_add(sim->writers, write);
     if (write.is_delete) {
         sim->writers->delete_at_ms = sim->now_ms + DELETE_MS;

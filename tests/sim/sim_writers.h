@@ -12,10 +12,6 @@
  * back, and one program writes new series before the others reconnect. No row may be stored in
  * another series, and all programs have to continue by themselves.
  *
- * One program behaves as the library of feature level 12: it sets no deadlines, sends rows again
- * after a timeout, and keeps its series IDs. Only node/api/ports/native_ids.h protects it. Its
- * failed writes may return, so they are not corrected.
- *
  * Without --writers, no call changes anything or draws a random number.
  */
 #ifndef TESTS_SIM_SIM_WRITERS_H
@@ -29,7 +25,6 @@
  * EMPTY     A batch that has timed out is sent as an empty block, and never with its rows again.
  * DEADLINE  A leader admits no block after its deadline.
  * IDS       The library drops its series IDs with their connection or epoch.
- * EPOCH     A node distrusts the IDs of an older library after its first epoch.
  */
 bool sim_writers_choose(struct sim_options *options, const char *rule);
 

@@ -5,7 +5,6 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "client/common/protocol/level.h"
 #include "client/lib/rows.h"
 #include "client/lib/site.h"
 #include "storage/base/check.h"
@@ -19,17 +18,12 @@ static struct sim_writer *writer_of(struct io *io)
     return CONTAINER_OF(io, struct sim_writer, io);
 }
 
-static bool is_older(const struct sim_writer *writer)
-{
-    return writer->level < LEVEL_CONNECTION_IDS;
-}
-
 /* ---- Rules that are left out --------------------------------------------------------------- */
 
 /* A library that stays in its first generation keeps all its IDs. */
 static void keep_ids(struct sim_writer *writer)
 {
-    if (!is_older(writer) && writer->sim->options.writers_off != SIM_WRITERS_IDS)
+    if (writer->sim->options.writers_off != SIM_WRITERS_IDS)
         return;
     for (uint32_t k = 0; k < writer->sim->group_count; k++) {
         writer->senders[k].sender.generation = 0;
@@ -40,7 +34,7 @@ static void keep_ids(struct sim_writer *writer)
 /* The batch whose rows are to be sent in place of this empty block; NULL: there is none. */
 static struct batch *find_timed_out(struct sim_writer *writer, const struct entry_header *header)
 {
-    if (!is_older(writer) && writer->sim->options.writers_off != SIM_WRITERS_EMPTY)
+    if (writer->sim->options.writers_off != SIM_WRITERS_EMPTY)
         return NULL;
     for (struct sender_item *item = writer->senders[header->shard].sender.first;
          item != NULL && item->sequence != 0; item = item->next) {
@@ -58,9 +52,8 @@ static struct buf *revive(struct sim_writer *writer, struct batch *batch,
 
     if (batch->generation != sender->sender.generation)
         CHECK(batch_drop_ids(batch, sender->sender.generation) == ERR_OK);
-    if (!is_older(writer))
-        write_deadline_set(&sender->deadline,
-                           (writer->io.now_ns + writer->io.options.timeout_ns) / NS_PER_MS, header);
+    write_deadline_set(&sender->deadline,
+                       (writer->io.now_ns + writer->io.options.timeout_ns) / NS_PER_MS, header);
     CHECK(entry_write_header(&batch->entry, header) == ERR_OK);
     return batch->entry;
 }
@@ -108,12 +101,6 @@ uint64_t session_silence_ns(const struct session *session, uint64_t now_ns)
     (void)now_ns;
     return session->is_ready &&
            (session->is_broken || !sim_node_runs(&session->writer->sim->nodes[session->node]));
-}
-
-/* An older library makes no use of a higher level. */
-uint32_t session_level(const struct session *session)
-{
-    return session->writer->level;
 }
 
 const struct session_address *session_address(const struct session *session)
@@ -242,8 +229,7 @@ void io_answer(struct io *io, struct batch *batch, enum err code, const char *te
         } else {
             write->state = code == ERR_TIMEOUT ? SIM_WRITE_TIMED_OUT : SIM_WRITE_NOT_STORED;
             sim->counters->failed_writes++;
-            if (!is_older(writer))
-                writers->failed[writers->failed_count++] = place;
+            writers->failed[writers->failed_count++] = place;
         }
     }
 }
@@ -284,7 +270,6 @@ void sim_writers_client_init(struct sim_writer *writer, struct sim *sim, uint32_
 
     writer->sim = sim;
     writer->number = number;
-    writer->level = number + 1 < SIM_WRITERS ? LEVEL_CONNECTION_IDS : LEVEL_CONNECTION_IDS - 1;
     writer->offset_ns = rand_next(&sim->rand) >> 12;
     writer->ns_per_ms = NS_PER_MS * twelfths[sim_rand(sim, 4)] / 12;
     writer->io.producer = number + 1;
@@ -334,10 +319,9 @@ void sim_writers_client_receive(const struct sim_request *request)
     struct message_write_ok ok = {.shard = write->shard,
                                   .sequence = request->header.sequence,
                                   .duplicate = write->duplicate,
-                                  .id_count =
-                                      native_ids_are_told(request->client) ? write->id_count : 0,
+                                  .id_count = write->id_count,
                                   .ids = (const uint8_t *)write->ids,
-                                  .time = is_older(writer) ? (struct leader_time){0} : write->time};
+                                  .time = write->time};
     struct message_error error = {.code = response->code,
                                   .leader = response->leader,
                                   .retry_ms = response->retry_ms,

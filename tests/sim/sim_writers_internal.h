@@ -5,11 +5,11 @@
 #define TESTS_SIM_SIM_WRITERS_INTERNAL_H
 
 #include "client/lib/batch_sender.h"
-#include "node/api/ports/native_ids.h"
+#include "node/worker/router_request.h"
 #include "tests/sim/sim_writers.h"
 
 enum {
-    SIM_WRITERS = 4, /* The last one has the older library. */
+    SIM_WRITERS = 4,
     SIM_WRITES_MAX = 8192,
 };
 
@@ -18,7 +18,6 @@ enum sim_writers_rule {
     SIM_WRITERS_EMPTY,
     SIM_WRITERS_DEADLINE,
     SIM_WRITERS_IDS,
-    SIM_WRITERS_EPOCH,
     SIM_WRITERS_RULES_END
 };
 
@@ -60,7 +59,6 @@ struct sim_writer {
     struct io io;
     struct sim *sim;
     uint32_t number;
-    uint32_t level; /* The feature level of its library. */
     struct names *names;
     struct rows *rows;
     struct batch_sender senders[SIM_GROUPS_MAX];
@@ -92,7 +90,6 @@ struct sim_request {
     uint32_t node, node_start;             /* The node that has it, or will get it. */
     uint64_t number;
     struct entry_header header;
-    struct native_ids_client client;
     bool is_relayed;
     uint64_t token;    /* Of the read that confirms the leader; 0: there is none. */
     uint32_t losses;   /* How often the site had lost its state when it responded. */

@@ -60,9 +60,7 @@ static const char *check_row(struct sim_writers *writers, struct slice host, int
     write->is_seen = true;
     (void)snprintf(expected, sizeof expected, "%u", write->series);
     if (!slice_equal(host, slice_from_text(expected)))
-        return write->writer + 1 < SIM_WRITERS
-                   ? "SERIES: a row is stored in another series"
-                   : "SERIES: a row of the older library is stored in another series";
+        return "SERIES: a row is stored in another series";
     for (last = write; last->next != 0;)
         last = &writers->ledger[last->next];
     if (last != write && last->state == SIM_WRITE_ACKNOWLEDGED)

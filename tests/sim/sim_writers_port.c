@@ -75,9 +75,6 @@ void sim_writers_port_send(struct session *session, bool is_relayed, uint64_t nu
                                     .is_relayed = is_relayed};
     CHECK(entry_check(entry->bytes, entry->size, &request->header) == ERR_OK);
     request->write.shard = request->header.shard;
-    request->client = (struct native_ids_client){
-        .level = session->writer->level,
-        .epoch = sim->options.writers_off == SIM_WRITERS_EPOCH ? 1 : request->header.epoch};
     transmit(sim, request, &session->request_ms);
 }
 
@@ -252,16 +249,12 @@ static void arrive(struct sim *sim, struct sim_request *request)
 {
     struct sim_replica *replica = &sim->nodes[request->node].replicas[request->write.shard];
     uint64_t leader = group_leader(replica->group);
-    bool is_first = request->stage == SIM_REQUEST_SENT;
 
-    if (is_first && !native_ids_check(request->client, &request->write)) {
-        sim->counters->keys_again += request->write.id_count;
-        respond(sim, request);
-    } else if (group_is_ready(replica->group)) {
+    if (group_is_ready(replica->group)) {
         serve(replica, request);
     } else if (leader == 0 || leader == replica->node->server) {
         fail(sim, request, err_set(ERR_UNAVAILABLE, "there is no leader"), 0);
-    } else if (is_first && request->is_relayed) {
+    } else if (request->stage == SIM_REQUEST_SENT && request->is_relayed) {
         request->stage = SIM_REQUEST_FORWARDED;
         request->node = (uint32_t)leader - 1;
         request->node_start = sim->writers->starts[request->node];
