@@ -33,15 +33,13 @@ void leader_health_receive(struct leader_health *health, const struct members *m
     if (slot < 0 || (uint32_t)slot == members->self)
         return;
     peer = peer_at(health, (uint32_t)slot, from);
-    if (report == NULL) {
-        peer->missed = 0;
-    } else if (report->echo != 0 && report->echo != peer->report.echo) {
+    if (report->echo != 0 && report->echo != peer->report.echo) {
         uint32_t age_ms = (uint32_t)now_ms - report->echo;
 
         peer->round_trip_ms = age_ms > report->held_ms ? age_ms - report->held_ms : 0;
         peer->missed = 0;
     }
-    peer->report = report != NULL ? *report : (struct leader_report){0};
+    peer->report = *report;
     peer->received_ms = now_ms;
     peer->silent = 0;
 }
@@ -183,7 +181,7 @@ static int find_gatherer(const struct leader_health *health, const struct member
         return slot;
     slot = members_slot(members, facts->first_shard_leader);
     if (slot >= 0 && (uint32_t)slot != members->self && !has_report(&health->peers[slot], facts))
-        return -1; /* An older release would send the shards on to its preferred leader. */
+        return -1; /* Nothing shows that it is well. */
     return slot;
 }
 

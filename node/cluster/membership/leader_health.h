@@ -18,13 +18,11 @@
  *             for LEADER_HEALTH_HOLD_MS, and one that was unwell for LEADER_HEALTH_UNWELL_HOLD_MS.
  *             Each relapse doubles that time. A planned restart is no relapse.
  * GATHERS     The shards of a small site gather on the meta leader, if that invites them and is not
- *             on probation. Otherwise they gather on the leader of the first shard.
+ *             on probation. Otherwise they gather on the leader of the first shard, while its
+ *             reports arrive.
  *
  *     report:  u32 the sender's time | u32 echo, or 0 | u16 for how long the echo was held |
  *              u16 figure | u8 unreached | u8 flags: 1 unwell, 2 invites        (all times in ms)
- *
- * Nodes of older releases send no report. They count as reached while they send anything, and are
- * never better, worse or the place to gather.
  *
  * Owner    Embedded in struct node, and valid when zeroed. It holds no pointers.
  * Thread   One at a time. The results go to peer_health.rating, which any thread may read. These
@@ -55,7 +53,7 @@ struct leader_report {
 
 struct leader_peer {
     uint64_t id;                 /* The member that this slot describes. */
-    struct leader_report report; /* The last one; zeroed if the node sends none. */
+    struct leader_report report; /* The last one; zeroed before the first. */
     uint64_t received_ms;        /* When it was last heard; 0: never. */
     uint32_t round_trip_ms;
     uint32_t silent;  /* This node's ticks since the last report. */
@@ -81,7 +79,7 @@ struct leader_facts {
     bool lacks_broker; /* As the meta leader, it is not connected to all MQTT brokers. */
 };
 
-/** A member was heard. `report` is NULL if its release sends none. */
+/** Take a member's report. */
 void leader_health_receive(struct leader_health *health, const struct members *members,
                            uint64_t from, const struct leader_report *report, uint64_t now_ms);
 /** Every LEADER_HEALTH_TICK_MS: update the rating of all members. */

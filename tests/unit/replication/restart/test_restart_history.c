@@ -169,13 +169,11 @@ Test(restart_history, one_page_is_enough)
 
 Test(restart_history, a_disk_that_was_replaced_under_an_earlier_release_is_no_copy)
 {
-    restart_history_receive_none(site[A].history, B);
-    cr_assert(restart_history_trusts(site[A].history, B));
-    cr_assert(talk(A, C));
-    site[C].epoch++; /* It ran that release, too. */
+    site[A].epoch++; /* They have run release 0.1.0, which keeps no history. */
+    site[C].epoch++;
     new_disk(B);
-    cr_assert_eq(start(B), ERR_OK);
-    cr_assert_eq(start(C), ERR_OK);
+    for (uint64_t id = A; id <= C; id++)
+        cr_assert_eq(start(id), ERR_OK);
     cr_assert(talk(A, B) && talk(B, C));
 }
 
@@ -235,8 +233,6 @@ Test(restart_history, two_that_went_on_alone_keep_apart_until_one_does_so_again)
     go_alone(A);
     cr_assert_not(talk(A, B));
     cr_assert_eq(restart_history_plan(site[B].history), RESTART_REPORT_SET_ASIDE);
-    restart_history_receive_none(site[A].history, C);
-    cr_assert_not(restart_history_trusts(site[A].history, C), "an earlier release knows of no era");
 }
 
 Test(restart_history, an_empty_node_displaces_no_data)

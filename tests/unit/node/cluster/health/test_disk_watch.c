@@ -67,6 +67,7 @@ static void report_full(uint64_t from)
     struct buf *payload;
 
     disk_health_put_report(&(struct disk_health_report){.full = true}, &bytes);
+    leader_health_put_report(&(struct leader_report){0}, &bytes);
     payload = buf_from(&bytes);
     disk_watch_receive(&worker, from, NULL, payload);
     buf_unref(payload);

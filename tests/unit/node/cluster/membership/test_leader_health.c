@@ -11,7 +11,7 @@ enum { NODES = 3, TICK_MS = LEADER_HEALTH_TICK_MS, FLIGHTS = 64, SLOW_MS = 80 };
 static struct machine {
     struct members members;
     struct leader_health health;
-    bool stopped, old, lacks_broker;
+    bool stopped, lacks_broker;
     uint32_t delay_ms; /* Of what it sends. */
 } machines[NODES + 1];
 static bool cut[NODES + 1][NODES + 1];
@@ -42,8 +42,8 @@ static void receive(uint64_t from, uint64_t to)
 
         if (flight->at_ms == 0 || flight->at_ms > now_ms)
             continue;
-        leader_health_receive(&machines[to].health, &machines[to].members, from,
-                              machines[from].old ? NULL : &flight->report, now_ms);
+        leader_health_receive(&machines[to].health, &machines[to].members, from, &flight->report,
+                              now_ms);
         flight->at_ms = 0;
     }
 }
@@ -233,12 +233,11 @@ Test(leader_health, the_shards_gather_on_the_first_one_unless_the_meta_leader_in
         cr_assert(rating(at, 1) == 0 && rating(at, 2) == PEER_GATHERS);
 }
 
-Test(leader_health, an_older_release_is_reached_but_gathers_nothing)
+Test(leader_health, the_shards_do_not_gather_on_a_silent_node)
 {
-    machines[1].old = true;
-    run(10000);
-    cr_assert_eq(machines[2].health.own.unreached, 0);
-    cr_assert_eq(rating(2, 1) | rating(2, 2) | rating(2, 3), 0);
+    machines[1].stopped = true;
+    run(1000);
+    cr_assert_eq((rating(2, 1) | rating(2, 2) | rating(2, 3)) & PEER_GATHERS, 0);
 }
 
 Test(leader_health, a_report_has_these_bytes)

@@ -1,10 +1,9 @@
 /* Leader choice, checked for every combination of conditions on two peers. */
 #include <criterion/criterion.h>
 
-#include "client/common/protocol/level.h"
 #include "node/cluster/membership/leadership.h"
 
-enum { HERE = 1, NODES = 3, LAST = 1000, NOW_MS = 5000, SPREAD = LEVEL_ONE_LEADER - 1 };
+enum { HERE = 1, NODES = 3, LAST = 1000, NOW_MS = 5000 };
 
 enum condition {
     OFFLINE = 1,
@@ -51,7 +50,6 @@ static struct group_state state_of(uint32_t group, const unsigned conditions[NOD
         state.peers[i].online = !(is & OFFLINE);
         state.peers[i].non_voting = is & NON_VOTING;
         state.peers[i].match = LAST - LEADERSHIP_LAG_MAX - (is & LAGS ? 1 : 0);
-        health->level = SPREAD;
         health->reported_ms = NOW_MS;
         health->corrupt[group] = is & CORRUPT;
         health->seal_request[group] = is & DECLINES ? PEER_HEALTH_DECLINES : is & NEEDS_SEAL;
@@ -181,13 +179,12 @@ Test(leadership, healthy_replicas_share_the_scans_and_none_gets_more_than_half)
 
         for (uint32_t group = 1; group <= shards; group++) {
             struct group_state state = state_of(group, (unsigned[NODES + 1]){0});
-            uint64_t scanner = leadership_scanner(&members, &state, shards, LEVEL, NOW_MS);
+            uint64_t scanner = leadership_scanner(&members, &state, shards, NOW_MS);
             struct group_member second = state.peers[1];
 
             state.peers[1] = state.peers[2];
             state.peers[2] = second;
-            cr_assert_eq(leadership_scanner(&members, &state, shards, LEVEL, NOW_MS), scanner);
-            cr_assert_eq(leadership_scanner(&members, &state, shards, SPREAD, NOW_MS), 0);
+            cr_assert_eq(leadership_scanner(&members, &state, shards, NOW_MS), scanner);
             scans[scanner]++;
         }
         cr_assert_eq(scans[0], shards / NODES, "the leader gets the smallest share");
@@ -201,8 +198,7 @@ Test(leadership, only_a_healthy_peer_scans)
         for (uint32_t group = 1; group <= 4; group++) {
             struct group_state state = state_of(group, (unsigned[]){0, 0, is, 0});
 
-            cr_assert_eq(leadership_scanner(&members, &state, 4, LEVEL, NOW_MS),
-                         group <= 2 ? 3 : 0);
+            cr_assert_eq(leadership_scanner(&members, &state, 4, NOW_MS), group <= 2 ? 3 : 0);
         }
     }
 }

@@ -1,5 +1,5 @@
 /*
- * The rules of the site's time that the simulator does not cover: operators, drift, older releases.
+ * The rules of the site's time that the simulator does not cover: operators and drift.
  */
 #include <criterion/criterion.h>
 
@@ -20,15 +20,6 @@ Test(site_clock, clocks_that_have_drifted_apart_stamp_by_the_median_and_drop_not
     site_clock_update(&site, NOW_NS + HOUR_NS, false, 0);
     cr_assert_eq(site.source, SITE_CLOCK_MEDIAN);
     cr_assert_eq(site.offset_ns, NOW_NS);
-    cr_assert_eq(site.passed_ns, 0);
-}
-
-Test(site_clock, among_older_releases_a_node_stamps_by_its_own_clock_and_drops_nothing)
-{
-    site_clock_init(&site, 3, 0, NOW_NS, 0);
-    site.nodes[1].mute = true;
-    site_clock_update(&site, NOW_NS, true, 0);
-    cr_assert_eq(site.source, SITE_CLOCK_OWN);
     cr_assert_eq(site.passed_ns, 0);
 }
 
