@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Check that tests/releases.txt lists every earlier release.
 
-The upgrade tests take their releases from that list. If the version is raised and the list is not extended,
+The upgrade tests take the previous release from that list. If the version is raised and the list is not extended,
 they still pass, although nothing tests the upgrade that most users make.
 
 A heading of CHANGELOG.md may cover several releases. The changelog of the packages has each one but the first.
@@ -19,7 +19,7 @@ from support import checks
 
 LIST, CHANGELOG, PROJECT = "tests/releases.txt", "CHANGELOG.md", "CMakeLists.txt"
 PACKAGES = "node/package/debian/changelog"
-LINE = re.compile(r"(\d+\.\d+\.\d+) +([0-9a-f]{40}) +(\d+)")
+LINE = re.compile(r"(\d+\.\d+\.\d+) +([0-9a-f]{40})")
 
 
 def version_of(project: str) -> str:
@@ -46,26 +46,26 @@ def check(root: pathlib.Path, _build: pathlib.Path) -> tuple[int, list[str]]:
     released = re.findall(r"^## (\d+\.\d+\.\d+)", (root / CHANGELOG).read_text(), re.M)
     released += re.findall(r"^millrace \((\d+\.\d+\.\d+)\)", (root / PACKAGES).read_text(), re.M)
     earlier = [version for version in dict.fromkeys(released) if version != current]
-    listed: list[tuple[str, int]] = []
+    listed: list[str] = []
     faults = []
     for number, line in enumerate((root / LIST).read_text().splitlines(), 1):
         where, text = f"{LIST}:{number}:", line.split("#")[0].rstrip()
         if not text:
             continue
         if not (found := LINE.fullmatch(text)):
-            faults.append(f"{where} expected VERSION COMMIT FEATURE_LEVEL, with the commit's full hash")
+            faults.append(f"{where} expected VERSION COMMIT, with the commit's full hash")
             continue
-        version, commit, level = found[1], found[2], int(found[3])
+        version, commit = found.groups()
         if numbers(version) >= numbers(current):
             faults.append(f"{where} {version} is not an earlier release than the current one, {current}")
-        if listed and (numbers(version) <= numbers(listed[-1][0]) or level < listed[-1][1]):
-            faults.append(f"{where} the version or the feature level is out of order; list the oldest release first")
+        if listed and numbers(version) <= numbers(listed[-1]):
+            faults.append(f"{where} the version is out of order; list the oldest release first")
         project = git(root, "show", f"{commit}:{PROJECT}")
         if project and version_of(project) != version:
             faults.append(f"{where} commit {commit[:8]} has {version_of(project)} instead of {version}")
-        listed.append((version, level))
-    faults += [f"{LIST}:1: release {version} is missing, so no test upgrades from it; add its last commit"
-               for version in earlier if version not in dict(listed)]
+        listed.append(version)
+    faults += [f"{LIST}:1: release {version} is missing; add its last commit"
+               for version in earlier if version not in listed]
     return 3, faults
 
 
@@ -82,7 +82,7 @@ def self_test() -> int:
     if not shutil.which("git"):
         print("the self-test needs git")
         return 77
-    first, previous = "0.9.0 KNOWN 1\n", "0.10.0 ABSENT 2 # A comment.\n"
+    first, previous = "0.9.0 KNOWN\n", "0.10.0 ABSENT # A comment.\n"
     good = {PROJECT: "project(millrace VERSION 0.10.1 LANGUAGES C)\n", LIST: "# A comment.\n\n" + first + previous,
             CHANGELOG: "## 0.9.0 to 0.10.1 (2026-01-03)\n",
             PACKAGES: "millrace (0.10.1) stable; urgency=medium\nmillrace (0.10.0) stable; urgency=medium\n"}
@@ -90,11 +90,10 @@ def self_test() -> int:
         ("no previous release", {LIST: first}, "release 0.10.0 is missing"),
         ("no first release", {LIST: previous}, "release 0.9.0 is missing"),
         ("a raised version", {PROJECT: "project(millrace VERSION 0.10.2)"}, "release 0.10.1 is missing"),
-        ("the current version", {LIST: first + previous + "0.10.1 ABSENT 2\n"}, ":3: 0.10.1 is not an earlier"),
-        ("another commit", {LIST: first + "0.10.0 KNOWN 2\n"}, "has 0.9.0 instead of 0.10.0"),
-        ("the newest first", {LIST: "0.10.0 ABSENT 1\n" + first}, "out of order"),
-        ("a falling level", {LIST: "0.9.0 KNOWN 3\n" + previous}, "out of order"),
-        ("a short hash", {LIST: first + "0.10.0 12345678 2\n"}, "full hash"),
+        ("the current version", {LIST: first + previous + "0.10.1 ABSENT\n"}, ":3: 0.10.1 is not an earlier"),
+        ("another commit", {LIST: first + "0.10.0 KNOWN\n"}, "has 0.9.0 instead of 0.10.0"),
+        ("the newest first", {LIST: "0.10.0 ABSENT\n" + first}, "out of order"),
+        ("a short hash", {LIST: first + "0.10.0 12345678\n"}, "full hash"),
     ], plant_history))
 
 

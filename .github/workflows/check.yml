@@ -35,7 +35,7 @@ jobs:
       - uses: mamba-org/setup-micromamba@v2 # For pyarrow and Kubernetes.
       - uses: actions/checkout@v4
         with:
-          fetch-depth: 0 # The upgrade tests build earlier releases.
+          fetch-depth: 0 # The upgrade tests build the previous release.
       - run: git config --global --add safe.directory '*'
       - run: ./check.sh ${{ matrix.stages }}
       - if: failure()
@@ -62,8 +62,8 @@ jobs:
       - run: git config --global --add safe.directory '*'
       - run: tests/support/install_deps.sh package test
       - run: cmake --preset release && cmake --build --preset release --target programs
-      - run: for release in first previous; do tests/support/old_release.sh "$release"; done
-      - run: tests/support/repeat.py --rounds 5 tests/integration -m "not sweep and not older_release" -n 4 | tee "$GITHUB_STEP_SUMMARY"
+      - run: tests/support/old_release.sh
+      - run: tests/support/repeat.py --rounds 5 tests/integration -m "not sweep" -n 4 | tee "$GITHUB_STEP_SUMMARY"
         shell: bash # With pipefail.
       - if: failure()
         uses: actions/upload-artifact@v4

@@ -49,7 +49,6 @@ def main() -> None:
         site = Cluster(pathlib.Path(folder), nodes=1, shards=1, workers=1, programs=sys.argv[1])
         try:
             site.start()
-            site.finalize()
             node = site.nodes[0]
             for at in range(0, len(hosts), 20_000):
                 write(node.http, "d", [f"m,host=host-{i:07},rack=r{i % 100} v=1 1" for i in hosts[at:at + 20_000]])

@@ -23,7 +23,7 @@ def test_the_fleet_is_listed_with_the_worst_sites_first(browser, make_cluster):
                               ("plant-3", report(problems=PROBLEMS)), ("quarry", None),
                               (MARKUP, report("<i>", [("disk", 0, MARKUP, MARKUP, MARKUP)]))]:
             site = stack.enter_context(ReportingSite(node) if payload else
-                                       ReportingSite(node, agent=b"libmillrace 0.10.0 level 9"))
+                                       ReportingSite(node, agent=b"libmillrace 0.14.0 level 13"))
             site.claim(name)
             assert not payload or site.send(payload) is None
             wait_site(center, name, lambda each: each["version"] and (not payload or each["problems"] is not None))
@@ -36,6 +36,6 @@ def test_the_fleet_is_listed_with_the_worst_sites_first(browser, make_cluster):
         assert browser.value("document.querySelector('#sites :is(img, i)')") is None
         browser.shoot("fleet")
         browser.shoot("fleet-telephone", "dark", width=360)
-        browser.type("fleet-filter", "0.10")
+        browser.type("fleet-filter", "0.14")
         assert browser.texts("#sites td:first-child b") == ["quarry"]
         browser.see("#sites", "not reported")

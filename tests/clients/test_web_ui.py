@@ -442,7 +442,6 @@ def test_tokens(trusting_browser, pki, make_cluster):
     configure(node, "access: {required: true}\n" + settings(pki, node, "demand"))
     node.context = pki.context()
     site.start()
-    output_of(BIN / "millrace", "cluster", "finalize", *socket)
     token, rules = {}, site.dir / "other.yml"
     rules.write_text("groups: [{name: other, database: payroll, rules: [{alert: Late, expr: late > 0}]}]")
     for role in ("reader", "writer"):

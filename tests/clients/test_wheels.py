@@ -15,7 +15,6 @@ from harness.python_package import ARROW_PYTHON, run_tests
 from .tools import download, locked, require
 
 pytestmark = pytest.mark.sweep
-THIS_RELEASE = "-m", "not older_release"
 GIT_URL = f"git+file://{ROOT}#subdirectory=client/python"
 
 
@@ -35,7 +34,7 @@ def weed():
 def test_git_url_without_a_compiler(tmp_path):
     said = pip("install", "--verbose", "--target", tmp_path / "git", GIT_URL, CC="no-compiler")
     assert "lacks no-compiler, so this is the pure wheel" in said and "py3-none-any" in said
-    run_tests(sys.executable, tmp_path, *THIS_RELEASE, "test_package.py", "test_http.py",
+    run_tests(sys.executable, tmp_path, "test_package.py", "test_http.py",
               PYTHONPATH=str(tmp_path / "git"))
 
 
@@ -43,7 +42,7 @@ def test_git_url_in_a_virtual_environment(tmp_path):
     python = tmp_path / "venv/bin/python"
     output_of(sys.executable, "-m", "venv", "--system-site-packages", "--without-pip", tmp_path / "venv")
     pip("install", GIT_URL, python=python, MILLRACE_WHEEL="native")
-    run_tests(python, tmp_path, *THIS_RELEASE, "test_package.py", PYTHONPATH="")
+    run_tests(python, tmp_path, "test_package.py", PYTHONPATH="")
 
 
 def test_pure_wheel(tmp_path):
@@ -52,7 +51,7 @@ def test_pure_wheel(tmp_path):
         output_of(ROOT / "client/python/build_wheel.sh", tmp_path)
     wheel, = tmp_path.glob("millrace-*-py3-none-any.whl")
     pip("install", "--target", tmp_path / "pure", wheel)
-    run_tests(ARROW_PYTHON, tmp_path, *THIS_RELEASE, "test_package.py", "test_http.py", "test_arrow_libraries.py",
+    run_tests(ARROW_PYTHON, tmp_path, "test_package.py", "test_http.py", "test_arrow_libraries.py",
               PYTHONPATH=str(tmp_path / "pure"))
 
 
@@ -63,4 +62,4 @@ def test_native_wheel(tmp_path, weed):
     wheel, = tmp_path.glob("millrace-*-cp311-abi3-linux_*.whl")
     pip("install", "--target", tmp_path / "wheel", wheel)
     assert all((tmp_path / "wheel/millrace" / file).exists() for file in ("py.typed", "_native.pyi"))
-    run_tests(ARROW_PYTHON, tmp_path, *THIS_RELEASE, ".", PYTHONPATH=str(tmp_path / "wheel"), MILLRACE_WEED=weed)
+    run_tests(ARROW_PYTHON, tmp_path, ".", PYTHONPATH=str(tmp_path / "wheel"), MILLRACE_WEED=weed)

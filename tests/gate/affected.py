@@ -17,11 +17,11 @@ SUBJECTS = {
     "storage/aggregate": "query/influxql* query/integral query/random_queries query/sql_aggregates",
     "storage/base": "concepts/faults operate/descriptors operate/memory operate/probes operate/threads "
                     "start/footprint start/idle start/program",
-    "storage/block": "concepts/types concepts/text write/binary_rows write/many_tables operate/upgrade_sparse "
+    "storage/block": "concepts/types concepts/text write/binary_rows write/many_tables "
                      "operate/first_release",
     "storage/catalog": "concepts/catalog_size concepts/forgetting concepts/long_tags concepts/names concepts/series "
                        "query/many_series query/patterns",
-    "storage/codec": "concepts/compaction concepts/types concepts/text operate/first_release operate/upgrade_aged",
+    "storage/codec": "concepts/compaction concepts/types concepts/text operate/first_release",
     "storage/compaction": "concepts/aging concepts/compaction concepts/kill_points concepts/spans "
                           "query/delete_fields",
     "storage/disk": "concepts/faults concepts/kill_points operate/damage operate/disks operate/write_budget",
@@ -31,7 +31,7 @@ SUBJECTS = {
     "storage/scan": "query/influxql* query/integral query/many_series query/marks query/promql query/random_queries "
                     "query/resume query/subscriptions write/export",
     "storage/segment": "concepts/compaction concepts/spans operate/damage operate/first_release operate/repair "
-                       "operate/upgrade_aged query/random_queries",
+                       "query/random_queries",
     "storage/snapshot": "concepts/snapshots operate/backup* operate/rejoin",
     "storage/split": "operate/split",
     "storage/text": "concepts/text start/duration_options write/import write/mqtt_times write/payload_types",

@@ -11,7 +11,7 @@ from harness import ROOT
 
 from . import affected
 from .runner import Step
-from .stages import (FIRST_AND_PREVIOUS, FOR_GATE, GROUPS, IN_GATE, LINT, QUICK_FILES, QUICK_IN_GATE, STYLE_OF_BUILD,
+from .stages import (FOR_GATE, GROUPS, IN_GATE, LINT, PREVIOUS_RELEASE, QUICK_FILES, QUICK_IN_GATE, STYLE_OF_BUILD,
                      STYLE_OF_SOURCES, clusters, unit)
 from .steps import CORES
 
@@ -55,7 +55,7 @@ def cluster_step(name: str, tests: set[str], marks: str) -> list[Step]:
     is_plain = all(file.startswith("tests/integration/") for file in files)
     has_upgrades = any(re.search(r"\breleases\b", affected.test_files()[file]) for file in files)
     return [clusters(name, "checked", shlex.join(sorted(selection)), marks, jobs=min(len(files), 3 * CORES + 2),
-                     purposes="test" if is_plain else FOR_GATE, wants=FIRST_AND_PREVIOUS if has_upgrades else ())]
+                     purposes="test" if is_plain else FOR_GATE, wants=(PREVIOUS_RELEASE,) if has_upgrades else ())]
 
 
 def steps_for(paths: list[str]) -> list[Step]:

@@ -10,7 +10,7 @@ from typing import Any
 from harness import ROOT, releases
 
 from .runner import Lane, Step
-from .steps import AS_ROOT, CORES, build, ctest, isolated, provided, pytest, release, report
+from .steps import AS_ROOT, CORES, build, ctest, isolated, provided, pytest, report
 
 # ---- Checks that need no build ----
 
@@ -31,8 +31,8 @@ SOURCES = STYLE_OF_SOURCES + LINT
 
 QUICK_FILES = [f"tests/integration/{name}.py" for name in (
     "concepts/test_crashes", "query/test_influxql_topics", "start/test_first_steps", "write/test_writes")]
-FIRST_AND_PREVIOUS = (release(releases.FIRST), release(releases.PREVIOUS))
-OWN = "not sweep and not older_release"  # These need neither other projects' programs nor further releases.
+PREVIOUS_RELEASE = Step(f"release-{releases.PREVIOUS}", "tests/support/old_release.sh", purposes="test")
+OWN = "not sweep"  # These need no programs of other projects.
 IN_GATE = f"{OWN} and not extra"
 FOR_GATE = "test agents guest browser arrow lint"
 
@@ -45,7 +45,7 @@ def unit(preset: str, **options: Any) -> Step:
 def clusters(name: str, preset: str, selection: str = "tests/integration", marks: str = OWN,
              **options: Any) -> Step:
     """The tests of a file stay with one worker, because many of them share a cluster."""
-    options.setdefault("wants", FIRST_AND_PREVIOUS)
+    options.setdefault("wants", (PREVIOUS_RELEASE,))
     return pytest(name, preset, f"{selection} -m '{marks}' --dist loadfile", **options)
 
 
@@ -59,9 +59,9 @@ def quick(preset: str, unit_preset: str) -> list[Step]:
             ctest(f"{preset}-quick-sim", build(preset, "simulators"), "-R '^sim.default$'"), unit(unit_preset)]
 
 
-def fleet(name: str, selection: str, packages: Step, environment: str = "", **options: Any) -> Step:
+def fleet(name: str, selection: str, packages: Step, environment: str = "") -> Step:
     return isolated(name, f"{environment} tests/fleet/run {selection} --junit-xml {report(name)}", packages,
-                    purposes="fleet", **options)
+                    purposes="fleet", wants=(PREVIOUS_RELEASE,))
 
 
 QUICK_ALONE = quick("quick", "quick")
@@ -82,7 +82,7 @@ SIMULATORS = ctest("checked-sim", build("checked", "simulators", Lane.IDLE), "-L
                    environment="SIM_PERCENT=${SIM_PERCENT:-10}", lane=Lane.IDLE)
 REST = [
     every_feature("checked", " ".join(f"--ignore {name}" for name in QUICK_FILES)),
-    fleet("fleet-deploy", f"--short -m '{IN_GATE}'", CHECKED_PACKAGES, OF_CHECKED, wants=FIRST_AND_PREVIOUS),
+    fleet("fleet-deploy", f"--short -m '{IN_GATE}'", CHECKED_PACKAGES, OF_CHECKED),
     Step("checked-inspect", f"{OF_CHECKED} {INSPECT}", (CHECKED_PACKAGES,), purposes="inspect", lane=Lane.HOSTS),
     STYLE_OF_BUILD, GROUPS, SIMULATORS, *LIBRARY, CORPORA]
 
@@ -113,7 +113,7 @@ KILL_POINTS = [pytest(f"kill-points-{number}", "checked", "tests/integration/sta
 # These measure time, so they belong to a sweep whose steps share one lane, and therefore run alone.
 FAULTS = {kinds: Step(
     f"faults-{number}", f"tests/faults/run build/checked/bin --kinds {kinds} "
-    f"--old build/old-{releases.PREVIOUS}/bin", (build("checked"), release(releases.PREVIOUS)), purposes="test")
+    f"--old build/old-{releases.PREVIOUS}/bin", (build("checked"), PREVIOUS_RELEASE), purposes="test")
     for number, kinds in enumerate(("joined arbiter", "listed five"), 1)}
 
 # ---- The sweep platforms ----
@@ -123,8 +123,6 @@ PACKAGE = Step("package-inspect", INSPECT, (PACKAGES,), purposes="inspect")
 # These depend on the optimizer, the allocator or the installed files.
 SHIPPED = clusters("release-clusters", "release", "tests/integration/start/test_install.py tests/integration/query "
                    "tests/integration/operate/test_memory.py")
-OLDER_RELEASES = clusters("older-releases", "checked", marks="older_release",
-                          wants=tuple(map(release, releases.LEVELS)))
 COMPILERS = isolated("compilers", AS_ROOT + "tests/support/debian_13.sh compilers", purposes="trees")
 ALL_PACKAGES = Step("debian-build", "node/package/build.sh", purposes="package wheel extension arm64 debian test",
                     folder="release")
@@ -147,20 +145,18 @@ ARMHF_UNIT = [ctest(f"armhf-unit-{number}", build("armhf", "unit_tests"), f"-L u
 
 # ---- The sweep deploy ----
 
-FLEET_RELEASES = (*FIRST_AND_PREVIOUS, release("0.6.0"))
-FLEET = [fleet(f"fleet-{name}", f"-k '{files}'", PACKAGES, wants=FLEET_RELEASES) for name, files in (
+FLEET = [fleet(f"fleet-{name}", f"-k '{files}'", PACKAGES) for name, files in (
     ("playbooks", "test_playbooks.py"), ("growth", "test_growth.py"), ("uplinks", "uplinks.py"),
-    ("years", "TestFleet"), ("ways-back", "test_ways_back.py"),
+    ("years", "test_years.py"), ("ways-back", "test_ways_back.py"),
     ("others", "not (test_playbooks.py or test_growth.py or uplinks.py or test_years.py or test_ways_back.py)"))]
-FLEET.append(fleet("fleet-older-sites", "-k TestOlderSites", PACKAGES, wants=(release("0.8.1"),)))
 FOR_CLIENTS = "test agents arrow browser clients devices guest prometheus python spark targets webhooks"
 BROWSER_FILES = [f"tests/clients/test_{name}.py" for name in (
     "wall_display", "dashboards", "web_ui", "web_alarms", "web_alarm_cases", "web_charts", "web_drawing",
     "web_states", "web_webhooks")]
-CLIENTS = clusters("clients", "checked", "tests/clients", "not older_release", purposes=FOR_CLIENTS)
+CLIENTS = clusters("clients", "checked", "tests/clients", "", purposes=FOR_CLIENTS)
 BROWSER = clusters("browser", "checked", " ".join(BROWSER_FILES), "sweep", purposes="test browser", wants=())
 OTHER_CLIENTS = clusters("other-clients", "checked", " --ignore ".join(["tests/clients", *BROWSER_FILES]),
-                         "sweep and not older_release", purposes=FOR_CLIENTS)
+                         "sweep", purposes=FOR_CLIENTS)
 CROWD = pytest("crowd", "checked", "tests/clients/test_crowd.py -rP", purposes="test guest", timeout=3 * 3600,
                environment='CROWD_DEVICES="${CROWD_DEVICES:-1000000}"')
 OPCUA = pytest("opcua", "checked", "tests/opcua -rP", purposes="test node-opcua asyncua")
@@ -174,7 +170,7 @@ KUBERNETES = isolated(
     "kubernetes", provided("test -x build/kubernetes/bin/helm", "it needs micromamba, to install Kubernetes and Helm")
     + f"MILLRACE_BIN=build/checked/bin tests/kubernetes/run -rP --junit-xml {report('kubernetes')}", build("checked"),
     purposes="kubernetes")
-SOAK = isolated("soak", f"tests/soak/run --junit-xml {report('soak')}", PACKAGES, release("0.8.1"),
+SOAK = isolated("soak", f"tests/soak/run --junit-xml {report('soak')}", PACKAGES, PREVIOUS_RELEASE,
                 purposes="fleet soak", timeout=2 * 3600)
 
 # ---- Coverage ----
@@ -182,7 +178,7 @@ SOAK = isolated("soak", f"tests/soak/run --junit-xml {report('soak')}", PACKAGES
 RESET = Step("coverage-reset", r"find build/coverage \( -name '*.gcda' -o -path '*.counts*' \) -delete",
              (build("coverage"),))
 COVERAGE = Step("coverage", "/usr/bin/python3 -m gate.coverage build/coverage", wants=(
-    every_feature("coverage", wants=(RESET, *FIRST_AND_PREVIOUS)), unit("coverage", wants=(RESET,)),
+    every_feature("coverage", wants=(RESET, PREVIOUS_RELEASE)), unit("coverage", wants=(RESET,)),
     ctest("coverage-corpora", build("coverage", "fuzzers", Lane.IDLE), "-L fuzz", wants=(RESET,), lane=Lane.IDLE)))
 
 # ---- The names ----
@@ -206,7 +202,6 @@ SWEEPS: dict[str, list[Stage]] = {
         *((f"sick hosts and links, on these kinds of sites: {kinds}", [step]) for kinds, step in FAULTS.items())],
     "platforms": [
         ("the shipped build, with link-time optimization, and its packages", [SHIPPED, PACKAGE]),
-        ("the releases between the first and the previous one", [OLDER_RELEASES]),
         ("the compilers of Debian 13; clang-tidy on all files", [COMPILERS, lint("clang-tidy-all", "lint", Lane.IDLE)]),
         ("the packages in fresh trees of Debian 12 and 13, and for arm64", DEBIAN),
         ("the container image", [CONTAINER]),
@@ -244,8 +239,7 @@ STAGES: dict[str, Stage] = {
     "extra": ("the cluster tests that are marked extra", [clusters("extra", "checked", marks=f"{OWN} and extra")]),
     "compilers": ("gcc and clang of Debian 13 compile the product", [COMPILERS]),
     "package": ("the Debian packages, with lintian and systemd-analyze", [PACKAGE]),
-    "fleet-short": ("the playbooks on one site of real hosts", [
-        fleet("fleet-short", "--short", PACKAGES, wants=FLEET_RELEASES)]),
+    "fleet-short": ("the playbooks on one site of real hosts", [fleet("fleet-short", "--short", PACKAGES)]),
     "fleet": ("all playbooks, init and join, on real hosts", FLEET),
     "debian": ("the packages, the container image and the README in fresh trees", [*DEBIAN, CONTAINER, README]),
     "cross": ("armhf, arm64 and riscv64, emulated", CROSS + ARMHF_UNIT),

@@ -22,10 +22,6 @@ def build(preset: str, target: str = "programs", lane: Lane = Lane.MAIN) -> Step
                 folder=preset, lane=lane)
 
 
-def release(version: str) -> Step:
-    return Step(f"release-{version}", f"tests/support/old_release.sh {version}", purposes="test")
-
-
 def ctest(name: str, built: Step, selection: str, jobs: int = CORES, environment: str = "", **options: Any) -> Step:
     return Step(name, f"{environment} ctest --preset {built.folder} {selection} --no-tests=error --parallel {jobs} "
                 f"--test-output-size-passed 4000 --test-output-truncation head --output-junit {report(name)}",

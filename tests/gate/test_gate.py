@@ -88,7 +88,7 @@ def test_clang_tidy_sees_new_and_changed_files_also_of_tests(tmp_path):
         shutil.copy(ROOT / name, tmp_path / name)
     commit = must(run("sh", "-ec", "git init -q; git add .; git write-tree", cwd=tmp_path)).strip()
     new = ("node/changed.c", "node/new.h", "tests/new.c", "tests/new.h")
-    checks.plant(tmp_path, dict.fromkeys((*new, "tests/older.c"), fault) | {"tests/releases.txt": f"0.1 {commit} 1\n"})
+    checks.plant(tmp_path, dict.fromkeys((*new, "tests/older.c"), fault) | {"tests/releases.txt": f"0.1 {commit}\n"})
     for linter, expected in (("clang-tidy", new), ("clang-tidy-all", (*new, "node/old.c"))):
         result = run(tmp_path / "tests/lint.sh", linter, environment={"SINCE": ""})
         found = {line.split(":")[0] for line in result.stdout.splitlines() if "misc-redundant-expression" in line}

@@ -180,15 +180,13 @@ class Cluster:
 
     `election` is raft.election, such as LONG_ELECTION; None is the product's default.
 
-    With upgraded=True the nodes seem to have run before, so the site stays at feature level 1 until it is finalized.
-
     `nodes` has the members, and the new nodes that wait to be added. remove_node() moves a node to `retired`.
 
     As a context manager it closes itself, and checks that every node exited cleanly.
     """
 
-    def __init__(self, directory, nodes=3, shards=4, workers=2, settings="", programs=BIN, upgraded=False,
-                 name="test", environment=None, election=None):
+    def __init__(self, directory, nodes=3, shards=4, workers=2, settings="", programs=BIN, name="test",
+                 environment=None, election=None):
         self.name, self.environment, self.election = name, environment or {}, election
         self.bin = pathlib.Path(programs).resolve()
         self.loads = []
@@ -203,9 +201,6 @@ class Cluster:
         self.map_version = 0  # After the last change through cluster_command().
         for node in self.nodes:
             node.configure(self.nodes)
-            if upgraded:
-                node.dir.mkdir()
-                (node.dir / "epoch").write_text("1\n")
 
     def __enter__(self):
         return self

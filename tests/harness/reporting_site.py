@@ -15,14 +15,14 @@ def string(text):
     return varint(len(as_bytes(text))) + as_bytes(text)
 
 
-def report(version="0.11.0", problems=(), lag_s=0):
+def report(version="0.15.0", problems=(), lag_s=0):
     """Each problem is (kind, flags, subject, cause, remedy); the flags are 1 for critical and 2 for acknowledged."""
     return varint(lag_s) + varint(0) + string(version) + bytes([0, len(problems)]) + b"".join(
         string(kind) + bytes([flags, 0, 1]) + b"".join(map(string, texts)) for kind, flags, *texts in problems)
 
 
 class ReportingSite:
-    def __init__(self, node, token=None, agent=b"libmillrace 0.11.0 level 10"):
+    def __init__(self, node, token=None, agent=b"libmillrace 0.15.0 level 13"):
         self.socket = socket.create_connection(("127.0.0.1", node.native), timeout=TIMEOUT)
         assert self.call(frames.hello(agent))[0] == frames.HELLO_OK
         assert not token or self.call(frames.frame(frames.AUTH, 1, token.encode()))[0] == frames.AUTH + 1

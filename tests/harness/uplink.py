@@ -29,7 +29,6 @@ class End:
     def start(self, *options):
         if not any(node.is_up() for node in self.cluster.nodes):
             self.cluster.start()
-        wait_success(lambda: self.run("cluster", "finalize"))
         wait_until(lambda: (result := self.run("db", "create", self.database, *options)).returncode == 0
                    or "exists" in result.stderr, "the database is not created")
 

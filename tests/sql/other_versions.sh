@@ -13,8 +13,8 @@ for version in 15.14 18; do
     cmake -G Ninja -B "$build" -D BUILD_TESTING=OFF -D WERROR=ON -D PG_CONFIG="$prefix/bin/pg_config"
     cmake --build "$build" --target millrace_postgresql
     cp -R "$build/postgresql$prefix/." "$prefix"
-    # Not all of these builds have ICU, which one test needs. The sweep platforms has the older releases.
+    # Not all of these builds have ICU, which one test needs.
     MILLRACE_POSTGRESQL=$prefix /usr/bin/python3 -m pytest tests/integration/query/test_sql.py \
         tests/integration/query/test_sql_aggregates.py tests/integration/query/test_sql_plans.py \
-        -k 'not collation_that_ignores_case' -m 'not older_release' "$@"
+        -k 'not collation_that_ignores_case' "$@"
 done

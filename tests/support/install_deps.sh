@@ -140,9 +140,8 @@ for purpose in "$@"; do
     arm64) more="gcc-aarch64-linux-gnu g++-aarch64-linux-gnu libc6-dev-arm64-cross autoconf automake libtool make" ;;
     armhf) more="gcc-arm-linux-gnueabihf g++-arm-linux-gnueabihf libc6-dev-armhf-cross qemu-user
         autoconf automake libtool make curl openssl tzdata" ;;
-    # Only the earlier releases, which the upgrade tests build, use http-parser.
     test) more="clang clang-format libcriterion-dev python3-pytest python3-pytest-xdist
-        curl git iproute2 libcoap3-bin libhttp-parser-dev man-db lld nftables openssl tzdata
+        curl git iproute2 libcoap3-bin man-db lld nftables openssl tzdata
         $postgresql $headers python3-psycopg2
         libpython3-dev python3-numpy python3-pandas
         mosquitto mosquitto-clients nats-server python3-pymodbus python3-serial python3-serial-asyncio" ;;

@@ -1,22 +1,19 @@
 #!/bin/sh
 # Build the programs of a release in tests/releases.txt, once, into build/old-VERSION/bin.
 # Without optimization and debug information, for speed. In a clone that has no such commit, and
-# cannot fetch it, the exit status is 77. "previous" is the newest release with a lower feature level.
+# cannot fetch it, the exit status is 77.
 #
-#   tests/support/old_release.sh [VERSION | first | previous]    # the default is first
+#   tests/support/old_release.sh [VERSION]    # the default is the latest, which is all that the tests need
 #   MILLRACE_BIN=build/dev/bin pytest tests/integration/operate/test_upgrade.py
 set -eu
 cd -P "$(dirname "$0")/../.."
 
-name=${1:-first}
-level=$(sed -n 's/^ *LEVEL = \([0-9]*\),.*/\1/p' client/common/protocol/level.h)
-read -r release commit _ <<EOF
-$(awk -v name="$name" -v level="$level" '
-    /^[0-9]/ && ($1 == name || name == "previous" && $3 < level + 0 || name == "first" && !found) { found = $0 }
-    END { print found }' tests/releases.txt)
+name=${1:-}
+read -r release commit <<EOF
+$(awk -v name="$name" '/^[0-9]/ && (name == "" || $1 == name) { found = $0 } END { print found }' tests/releases.txt)
 EOF
 if [ -z "$release" ]; then
-    echo "$name is no earlier release: name first, previous or a version in tests/releases.txt" >&2
+    echo "$name is no earlier release: name a version in tests/releases.txt" >&2
     exit 2
 fi
 old=build/old-$release

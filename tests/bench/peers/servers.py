@@ -196,7 +196,7 @@ class Node(Database):
     def start(self) -> None:
         cluster = Cluster(self.directory, self.nodes, self.shards, self.workers, f"{self.settings}\n", self.programs)
         self.resources.callback(cluster.close)
-        cluster.start().finalize()
+        cluster.start()
         self.processes = [node.process for node in cluster.nodes]
         self.native, self.port, self.admin = cluster.nodes[0].native, cluster.nodes[0].http, cluster.nodes[0].admin
 

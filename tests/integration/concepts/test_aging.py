@@ -3,9 +3,7 @@ import random
 import struct
 import time
 
-import pytest
-
-from harness import must, releases, total, wait_until
+from harness import must, total, wait_until
 from harness.frames import crc32c
 from harness.rows import count_rows
 
@@ -51,37 +49,6 @@ def test_wrapped_segment_names_are_checked_backed_up_and_opened(make_cluster, tm
     assert (tmp_path / "copy" / "shard-0" / f"{WRAP + 2}.mrs").exists()
     cluster.start()
     assert count_rows(cluster, "--db", "plant") == 400
-
-
-@releases.needs("0.8.1")
-@pytest.mark.parametrize("is_wrapped_by_old", [False, True])
-def test_a_rollback_is_refused_and_removes_no_segment_with_a_long_name(make_cluster, is_wrapped_by_old):
-    cluster = make_cluster(nodes=1, shards=1, workers=1)
-    node = cluster.nodes[0]
-    new, old = node.bin, releases.programs("0.8.1")
-    node.bin = old  # It would refuse a newer site for its feature level, before it looks at any segment.
-    cluster.start()
-    write_days(cluster, [100])
-    assert node.stop() == 0
-    skip_to_segment(node, WRAP + 50)
-    node.bin = old if is_wrapped_by_old else new
-    cluster.start()
-    write_days(cluster, [200, 300])
-    assert node.stop() == 0
-    if is_wrapped_by_old:  # The new release only renames the files.
-        node.bin = new
-        cluster.start()
-        assert node.stop() == 0
-    segments = sorted(node.dir.glob("shard-0/*.mrs"))
-    assert f"{WRAP + 50}.mrs" in [path.name for path in segments]
-
-    node.bin = old
-    node.start()
-    assert node.wait_exit() == 1 and "unsupported format version 11" in node.tail(), node.tail()
-    assert sorted(node.dir.glob("shard-0/*.mrs")) == segments
-    node.bin = new
-    cluster.start()
-    assert count_rows(cluster, "--db", "plant") == 300
 
 
 def test_the_start_counter_passes_its_boundaries_and_does_not_wrap(make_cluster):

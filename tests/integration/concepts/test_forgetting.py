@@ -149,65 +149,6 @@ def test_forgotten_series_return_through_every_writer_and_reach_every_reader(mak
     replica_files(cluster)
 
 
-@releases.needs("0.10.0")
-def test_uplinks_of_both_releases_continue_at_a_center_that_has_forgotten_their_series(make_cluster):
-    center = Center(make_cluster(nodes=1, shards=1, workers=1, settings=SETTINGS))
-    site = Site(make_cluster(nodes=1, shards=1, workers=1), center)
-    ledger = Ledger(site)
-    for hour, programs in (1, BIN), (3, releases.programs("0.10.0")):
-        gateway = site.gateway(hour)
-        gateway.program = programs / "millrace-gateway"
-        with gateway:
-            post(site.cluster.nodes[0], ledger.rows("bulk", hour, MANY))
-            wait_until(lambda: set(ledger.lines[hour]) <= set(center.rows_of(site.name)), "the center lacks rows")
-            site.wait_sent()
-            do(center.cluster.nodes[0], "fleet", f"DELETE WHERE time >= {START_S}s")
-            wait_series(center.cluster, 0)
-            post(site.cluster.nodes[0], ledger.rows("bulk", hour + 1, MANY))
-            wait_until(lambda: center.rows_of(site.name) == sorted(ledger.lines[hour + 1]), gateway.said)
-            site.wait_sent()
-        assert ("has forgotten" in gateway.said()) == (programs != BIN), "only an old uplink has to claim again"
-
-
-@releases.needs("0.10.0")
-def test_an_upgraded_site_keeps_the_ids_of_an_old_library_until_it_is_silent(make_cluster):
-    old = releases.programs("0.10.0")
-    cluster = make_cluster(nodes=1, shards=2, workers=1, programs=old, settings=SETTINGS)
-    site, node = End(cluster, "plant"), cluster.nodes[0]
-    site.start()
-    ledger = Ledger(site)
-
-    def restart(**environment):
-        assert node.stop() == 0, node.tail()
-        node.bin = cluster.bin = BIN
-        node.start(environment=environment)
-        cluster.wait_ready()
-
-    with library(old, cluster, error="has forgotten") as for_old_library:
-        for_old_library(ledger.rows("old", 1))
-        post(node, ledger.rows("before", 1, 4 * MANY))
-        ledger.wait_stored()
-        restart()
-        cluster.finalize()
-        post(node, ledger.rows("steady", 0))
-        post(node, ledger.rows("after", 1, 2 * MANY))
-        ledger.delete(1)
-        wait_series(cluster, SERIES, 4 * MANY + SERIES)
-
-        for_old_library(ledger.rows("old", 2))
-        ledger.wait_stored()
-        assert "restart" in wait_problem(node, "limit", "series IDs from before the upgrade")["remedy"]
-        ledger.delete(2)
-
-        restart(MILLRACE_FAULT="old_ids.expire:broken:1")
-        wait_series(cluster, SERIES)
-        for_old_library(ledger.rows("old", 3))
-    del ledger.lines[3]
-    with library(old, cluster) as for_old_library:
-        for_old_library(ledger.rows("old", 4))
-    ledger.wait_stored()
-
-
 def skip_ids(node, left):
     """Make a stopped node's only shard lack all but `left` IDs, as if their series had come and gone."""
     for name in ("manifest.mrm", "manifest.mrm.copy"):

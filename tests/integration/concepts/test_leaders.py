@@ -5,15 +5,9 @@ import time
 
 import pytest
 
-from harness import BIN, Node, must, releases, wait_until
+from harness import Node, must, wait_until
 
 pytestmark = pytest.mark.default_election_timeout
-
-
-def list_members(node, order):
-    text = node.config.read_text()
-    lines = re.findall(r"^    - \{id: .*\n", text, re.MULTILINE)
-    node.config.write_text(text.replace("".join(lines), "".join(lines[server - 1] for server in order)))
 
 
 def leaders_of(node):
@@ -43,18 +37,6 @@ def restart(node):
     assert node.stop() == 0, node.tail()
     node.start()
     node.cluster.wait_ready()
-
-
-def test_nodes_with_lists_in_different_orders_gather_the_shards_before_the_level_rises(make_cluster):
-    cluster = make_cluster(upgraded=True)
-    orders = [[2, 3, 1], [3, 1, 2], [3, 2, 1]]
-    for node, order in zip(cluster.nodes, orders):
-        list_members(node, order)
-    cluster.start()
-    restart(wait_one_leader(cluster))
-    wait_one_leader(cluster)
-    for node, order in zip(cluster.nodes, orders):
-        assert [member["server"] for member in node.status()["nodes"]] == order
 
 
 @pytest.mark.parametrize("fail, resume", [(Node.kill, Node.start), (Node.freeze, Node.thaw)], ids=["killed", "frozen"])
@@ -108,19 +90,3 @@ def test_leaders_spread_only_while_a_site_has_more_nodes_than_replicas(make_clus
     wait_until(lambda: len(leaders()) == 4, cluster.site_map)
     cluster.remove_node(fourth)
     wait_until(lambda: len(leaders()) == 1, cluster.site_map)
-
-
-@pytest.mark.long
-@pytest.mark.parametrize("release", [releases.param("0.4.0"), releases.param(releases.PREVIOUS)])
-def test_an_upgraded_node_sends_no_group_back_to_an_older_release(make_cluster, release):
-    cluster = make_cluster(programs=releases.programs(release)).start()
-    for at, node in enumerate(cluster.nodes):
-        node.bin = BIN
-        assert node.stop() == 0, node.tail()
-        node.log.write_text("")
-        node.start()
-        cluster.wait_ready()
-        time.sleep(4)  # An older release transfers to its preferred leader after three seconds.
-        upgraded = cluster.nodes[:at + 1]
-        assert {server for each in upgraded for _, server in sent_home(each)} <= {each.number for each in upgraded}
-    wait_one_leader(cluster)

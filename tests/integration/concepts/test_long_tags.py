@@ -3,7 +3,7 @@ import json
 
 import pytest
 
-from harness import Cluster, millrace, must, releases, replica_files
+from harness import Cluster, millrace, must, replica_files
 from harness.frames import ROW
 from harness.influxql import last_column, results, write
 from harness.messages import STORED, Device
@@ -63,37 +63,3 @@ def test_long_values_are_written_queried_exported_and_deleted(site):
     last_column(node, "d", f"DELETE FROM m WHERE t = '{VALUES[0]}'; DROP SERIES WHERE t =~ /ü/")
     assert last_column(node, "d", "SELECT v FROM m") == [2]
     site.wait_equal()
-
-
-@releases.needs("0.4.0")
-def test_long_values_and_deletes_by_field_wait_for_level_5(site):
-    current = site.nodes[0].bin
-    for node in site.nodes:
-        node.bin = releases.programs("0.4.0")
-    site.start()
-    site.finalize()
-
-    def upgrade(node):
-        assert node.stop() == 0
-        node.bin = current
-        node.start()
-        site.wait_ready()
-
-    for node in site.nodes[:2]:
-        upgrade(node)
-    first = site.nodes[0]
-    body = f"m,t={VALUES[0]} v=1i 1\nm,t=a v=2i 1\n"
-    status, response = first.post("/write?db=d", body.encode())
-    assert status == 400 and "feature level 5" in response
-    assert "feature level 5" in site.run("write", "--db", "d", data=body.replace("t=a", "t=b")).stderr
-    for q in ["DELETE FIELD v FROM m", "DELETE FROM m WHERE v > 0"]:
-        assert "feature level 5" in results(first, "d", q)[0]["error"]
-    assert site.run("delete", "--db", "d", "--table", "m", "--where", f"t!={VALUES[0]}").returncode == 1
-    assert last_column(site.nodes[2], "d", "SELECT v FROM m") == [2, 2]
-    site.wait_equal()
-
-    upgrade(site.nodes[2])
-    site.finalize()
-    write(first.http, "d", body.splitlines())
-    last_column(first, "d", "DELETE FROM m WHERE v > 1")
-    assert run(site, "export", "--db", "d") == body.splitlines(keepends=True)[0]

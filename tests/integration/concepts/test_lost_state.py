@@ -65,9 +65,7 @@ def post(node, lines):
 
 @pytest.mark.parametrize("release, kind", [
     (None, "rolled back"), pytest.param(None, "made anew", marks=EXTRA),
-    releases.param(releases.PREVIOUS, "rolled back"),
-    pytest.param(releases.PREVIOUS, "made anew", marks=[EXTRA, releases.needs(releases.PREVIOUS)]),
-    *(releases.param("0.8.1", kind) for kind in KINDS)])
+    (releases.PREVIOUS, "rolled back"), pytest.param(releases.PREVIOUS, "made anew", marks=EXTRA)])
 def test_a_running_writer_continues_in_its_own_series(make_cluster, release, kind):
     cluster = make_cluster(nodes=1, shards=2).start()
     with Writer(cluster.natives(), programs_of(release)) as writer:
@@ -135,25 +133,8 @@ def test_a_running_writer_follows_a_restored_site_but_never_a_neighbor(make_clus
     assert not rows(neighbor)
 
 
-@releases.needs("0.8.1")
-def test_a_new_site_rejects_the_ids_that_an_old_site_gave_to_an_old_library(make_cluster):
-    old = releases.programs("0.8.1")
-    cluster = make_cluster(nodes=1, shards=1, programs=old).start()
-    with Writer(cluster.natives(), old) as writer:
-        for time_ns in 1, 2:
-            writer.store(cluster, boilers("hot", 90, time_ns))
-        cluster.nodes[0].bin = cluster.bin = BIN
-        Past(cluster, "made anew").restore()
-        post(cluster.nodes[0], boilers("cold", 5, 3, 60))
-        writer.send(boilers("hot", 90, 3))
-        code, output = writer.close()
-    assert code != 0 and "restart the writer" in output, output
-    assert rows(cluster) == set(boilers("cold", 5, 3, 60))
-
-
-@pytest.mark.parametrize("release", [
-    pytest.param(None, marks=EXTRA), pytest.param(releases.PREVIOUS, marks=[EXTRA, releases.needs(releases.PREVIOUS)]),
-    releases.param("0.8.1")])
+@EXTRA
+@pytest.mark.parametrize("release", [None, releases.PREVIOUS])
 def test_a_writer_continues_through_a_failover(cluster, release):
     with Writer(cluster.natives(), programs_of(release)) as writer:
         for time_ns in 1, 2:
@@ -168,13 +149,11 @@ def test_a_writer_continues_through_a_failover(cluster, release):
 # ---- Failed writes ----
 
 def test_a_batch_that_waits_in_the_network_past_its_timeout_is_never_stored(make_cluster):
-    """That does not depend on the site's feature level, of which a running client does not learn."""
-    cluster = make_cluster(nodes=1, shards=1, upgraded=True).start()
+    cluster = make_cluster(nodes=1, shards=1).start()
     node = cluster.nodes[0]
     with Link(node.native) as link:
         with Writer(link.address, timeout="3s") as writer:
             writer.store(cluster, ["meter,id=0 kwh=1 1"])
-            cluster.finalize()
             link.black_hole()
             writer.send(["meter,id=1 kwh=10 2", "meter,id=2 kwh=10 2"])
             code, output = writer.close()

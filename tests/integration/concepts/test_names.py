@@ -1,9 +1,7 @@
 """Table and field names have a budget: only lines with new ones are refused, and a drop always frees capacity."""
 import json
 
-import pytest
-
-from harness import BIN, releases, wait_until
+from harness import wait_until
 from harness.influxql import Case, send
 
 MIB = 1 << 20
@@ -84,18 +82,13 @@ def test_a_full_budget_refuses_only_new_names_and_each_kind_of_drop_frees_it(mak
     assert post(small, "other", [wide_line("ok", 0)])[0] == 204
 
 
-@pytest.mark.parametrize("filled_by", ["this release", releases.param("0.4.0")])
-def test_a_site_that_is_over_its_budget_keeps_working_and_can_be_cleaned_up(make_cluster, filled_by):
+def test_a_site_that_is_over_its_budget_keeps_working_and_can_be_cleaned_up(make_cluster):
     site = make_cluster(nodes=1, shards=2)
     node = site.nodes[0]
-    if filled_by != "this release":
-        node.bin = releases.programs(filled_by)
-    node.start(*(LARGE if node.bin == BIN else LARGE[:-len(NO_QUOTA)]))
+    node.start(*LARGE)
     site.wait_ready()
-    site.finalize()
     assert post(node, "d", [*(wide_line("dev", number) for number in range(70)), "good,k=a v=1 1"])[0] == 204
     assert node.stop() == 0
-    node.bin = BIN
     node.start(*SMALL)
     site.wait_ready()
     wait_until(lambda: node.status()["names_bytes"] > 2 * node.status()["names_limit_bytes"], "the names fit")

@@ -6,7 +6,7 @@ import time
 
 import pytest
 
-from harness import TIMEOUT, Load, must, releases, wait_until
+from harness import TIMEOUT, must, wait_until
 from harness import influxql
 from harness.cluster import LONG_ELECTION
 from harness.frames import AUTH, ERROR, PING, PONG, WRITE, crc32c, exchange, frame, hello, read_frame
@@ -185,13 +185,11 @@ def test_writes_that_are_forwarded_to_a_tenth_node_keep_permissions_and_limits(m
 
 
 @pytest.mark.extra
-@pytest.mark.parametrize("release", [releases.FIRST, releases.param("0.4.0")])
-def test_an_old_library_writes_while_a_site_grows_to_twelve_nodes_and_loses_its_founders(make_cluster, release):
+def test_a_library_writes_while_a_site_grows_to_twelve_nodes_and_loses_its_founders(make_cluster):
     # Twelve nodes share one machine. If they wait longer for a core than the election timeout, no leader lasts.
     cluster = make_cluster(shards=12, workers=1, settings=SMALL, election=LONG_ELECTION).start()
-    load = Load("--nodes", cluster.natives(), "--rate", "500", "--batch", "50", "--series", "200", "--duration", "600",
-                "--verify", "--json", "-", programs=releases.programs(release))
-    cluster.loads.append(load)
+    load = cluster.load("--rate", "500", "--batch", "50", "--series", "200", "--duration", "600", "--verify",
+                        "--json", "-")
     site = grow(cluster, 9)
     assert max(shard["preferred_leader"] for shard in site["shards"]) > 9
     cluster.remove_node(*cluster.nodes[:3])  # The generator verifies with a client that is idle until then.

@@ -7,7 +7,7 @@ import urllib.parse
 
 import pytest
 
-from harness import BIN, prometheus_wire as wire, releases, spawn, wait_until
+from harness import BIN, prometheus_wire as wire, spawn, wait_until
 from harness.messages import STORED, Device
 
 NOW, DAY = int(time.time()), 86400
@@ -172,65 +172,3 @@ def test_a_node_that_was_down_does_not_write_to_the_previous_default(site):
     wait_until(stored, "the node takes no rows")
     site.wait_ready()
     assert (values(first, "late.autogen.t"), values(first, "late.r.t")) == ([1], [2])
-
-
-def test_below_level_5_a_default_policy_never_erases_history(make_cluster):
-    cluster = make_cluster(nodes=1, shards=1, upgraded=True)
-    cluster.start()
-    node = cluster.nodes[0]
-    write(node, "db=old", HISTORY)
-    statement = "CREATE RETENTION POLICY month ON {} DURATION 30d REPLICATION 1 DEFAULT"
-    for q in (statement.format("old"), "DROP RETENTION POLICY autogen ON old"):
-        assert "millrace cluster finalize" in run_query(node, q)["error"]
-    for q in ("ALTER RETENTION POLICY typo ON old DURATION 1d DEFAULT", statement.replace("month", "autogen")):
-        assert "error" in run_query(node, q.format("old"))
-    assert policies(node, "old") == [("autogen", "0s", True)]
-    assert "listed as autogen" in do(node, "CREATE DATABASE new; " + statement.format("new"))["messages"][0]["text"]
-    write(node, "db=new&rp=month", "t v=1i")
-    cluster.finalize()
-    do(node, statement.format("new"))
-    assert (policies(node, "new"), values(node, "new.month.t")) == ([("month", "720h0m0s", True)], [1])
-
-
-@releases.needs("0.4.0")
-@pytest.mark.parametrize("protocol, db", [("native", "a/year"), ("http", "b")])
-@pytest.mark.default_election_timeout
-def test_a_site_with_policies_is_upgraded_under_load_and_reads_the_same(make_cluster, protocol, db):
-    cluster = make_cluster()
-    for node in cluster.nodes:
-        node.bin = releases.programs("0.4.0")
-    cluster.start()
-    cluster.finalize()
-    setup = ("CREATE DATABASE a WITH DURATION 400d NAME keep; CREATE RETENTION POLICY year ON a DURATION 52w; "
-             "CREATE DATABASE b; CREATE RETENTION POLICY long ON b DURATION 500d DEFAULT")
-    first = cluster.nodes[0]
-    do(first, setup)
-    for value, parameters in enumerate(["db=a", "db=a&rp=year", "db=a/north", "db=b&rp=long"], 1000):
-        write(first, parameters, HISTORY + f"t v={value}i")
-    sources = ["a..t", "a.keep.t", "a.year.t", "a.north.t", "b..t", "b.long.t"]
-
-    def read(node, *more):
-        return [rows(node, q) for q in [f"SELECT v FROM {source}" for source in sources] + list(more)]
-
-    lists = ["SHOW RETENTION POLICIES ON a", "SHOW RETENTION POLICIES ON b", "SELECT v FROM a.autogen.t"]
-    before, names = read(first, *lists), listed(cluster, ("a", "b"))
-    assert all(before)
-    load = cluster.load("--protocol", protocol, "--db", db, "--duration", "3600", "--series", "200", "--batch", "50",
-                        "--rate", "2000", "--verify")
-    cluster.wait_rows(load)
-    for node in cluster.nodes:
-        assert node.stop() == 0
-        node.bin = BIN
-        node.start()
-        cluster.wait_ready()
-        for coordinator in cluster.nodes:
-            assert read(coordinator, *lists) == before
-        assert listed(cluster, ("a", "b")) == names
-    cluster.finalize()
-    assert read(first, *lists) == before
-    do(first, setup)  # The policies get the names that 0.4.0 could not keep.
-    assert read(first) == before[:len(sources)]
-    assert [policies(first, db)[0][::2] for db in "ab"] == [("keep", True), ("long", True)]
-    cluster.wait_rows(load)
-    load.stop().verified()
-    cluster.wait_equal()

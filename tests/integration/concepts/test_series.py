@@ -5,7 +5,7 @@ import time
 
 import pytest
 
-from harness import BIN, must, prometheus_wire as wire, releases, wait_until
+from harness import must, prometheus_wire as wire, wait_until
 from harness.influxql import last_column
 
 LIMIT = 40  # Ten for each shard.
@@ -140,32 +140,3 @@ def test_expired_series_make_room_and_stay_retired_on_all_replicas_after_a_crash
     site.start()
     wait_until(lambda: living() == {listed_series}, "a restart has changed what is retired")
     assert len(last_column(site.nodes[2], "churn", "SHOW SERIES")) == 10
-
-
-@releases.needs("0.4.0")
-@pytest.mark.default_election_timeout
-def test_an_upgrade_keeps_existing_series_writable_and_retires_those_emptied_before(make_cluster):
-    def upgrade(node):
-        assert node.stop() == 0
-        node.bin = BIN
-        node.start()
-        site.wait_ready()
-
-    site = make_cluster()
-    for node in site.nodes:
-        node.bin = releases.programs("0.4.0")
-    site.start()
-    site.finalize()
-    must(site.run("db", "create", "plant", "--series-max", str(LIMIT)))
-    site.wait_equal()
-    assert site.nodes[1].post("/write?db=plant", lines(0, KNOWN, 1))[0] == 204
-    upgrade(site.nodes[0])
-    body = lines(0, KNOWN, 2) + lines(100, 400, 2)
-    wait_until(lambda: site.nodes[0].post("/write?db=plant", body)[0] == 400, "no partial write")
-    assert last_column(site.nodes[0], "plant", f"SELECT count(value) FROM d WHERE value < {KNOWN}") == [2 * KNOWN]
-    assert site.nodes[0].post("/write?db=plant", lines(0, 1, 3))[0] == 204
-    assert len(last_column(site.nodes[0], "plant", "DELETE WHERE time < 3; SHOW SERIES")) >= KNOWN
-    for node in site.nodes[1:]:
-        upgrade(node)
-    site.finalize()
-    wait_until(lambda: last_column(site.nodes[2], "plant", "SHOW SERIES") == ["d,k=k0,r=r0"], "empty series are listed")

@@ -126,11 +126,10 @@ def test_a_statement_restarts_if_its_snapshot_is_lost(make_cluster, path, parame
 
 
 @pytest.mark.long
-@pytest.mark.parametrize("release", [releases.PREVIOUS, releases.param("0.6.0")])
 @pytest.mark.default_election_timeout
-def test_every_node_serves_statements_beside_one_of_an_earlier_release(make_cluster, release):
+def test_every_node_serves_statements_beside_one_of_the_previous_release(make_cluster):
     site = make_cluster(shards=3)
-    site.nodes[0].bin = releases.programs(release)
+    site.nodes[0].bin = releases.programs(releases.PREVIOUS)
     site.start().wait_preferred_leaders()
     write(site.nodes[1].http, "mixed", [f"m,id={i} v=10i,w=1i 1" for i in range(SERIES)])
     for node in site.nodes:

@@ -8,7 +8,7 @@ import socket
 import pytest
 
 from concepts import odd_lines
-from harness import BIN, releases, total, wait_until
+from harness import wait_until
 
 MIB = 1 << 20
 
@@ -109,50 +109,3 @@ def test_the_longest_line_is_stored_exported_and_imported(site):
         run(site, "import", "--db", form, "--format", form, "-",
             data=run(site, "export", "--db", "long", "--format", form))
         assert lines(site, form) == stored
-
-
-def check_old_names(cluster):
-    def values(table, *arguments):
-        rows = json.loads(run(cluster, "query", "--db", "old", "--table", table, "--json", *arguments).decode())
-        return [{name: value for name, value in row.items() if name != "time"} for row in rows]
-
-    assert values("m") == [{"t␀a": "x", "t␀b": "y", "v": 1, "v␀": 2}]
-    for _ in range(2):  # The second result may come from a cache.
-        assert values("m", "--last", "--field", "v␀", "--where", "t␀a=x")[0]["v␀"] == 2
-    assert values("m", "--agg", "sum", "--group-by", "t␀b") == [{"t␀b": "y", "v": 1, "v␀": 2}]
-    assert values("m", "--labels") == [{"label": "t␀a"}, {"label": "t␀b"}]
-    assert values("m", "--values", "t␀a") == [{"t␀a": "x"}]
-    assert values("m␀") == [{"v": 3}]
-    assert [row["v␀"] for row in values("alike")] == [4, 5]
-    assert values("latin") == [{"ort": "Köln", "s": "°"}]
-
-
-@pytest.mark.default_election_timeout
-def test_what_the_first_release_takes_is_applied_read_and_moved(make_cluster):
-    cluster = make_cluster(shards=1, workers=1, settings="storage: {seal_bytes: 1MiB}\n")
-    old, new = cluster.nodes[0], cluster.nodes[1]
-    old.bin = releases.programs(releases.FIRST)
-    cluster.start()
-    body = (b'm,t\0a=x,t\0b=y v=1,v\0=2 1\nm\0 v=3 1\nlatin,ort=K\xf6ln s="\xb0" 1\n'
-            + "alike v\0=4 1\nalike v␀=5 2".encode())
-    write(old, "/write?db=old", body)
-    write(new, "/write?db=long", long_line(MIB))
-    write(new, "/write?db=long", long_line(MIB, 2))
-    wait_until(lambda: min(total(cluster, "segments")) > 0, "nothing is sealed")
-    cluster.wait_equal()
-    assert cluster.run("export", "--db", "long", "--consistency", "any", node=old).stdout.encode().splitlines() == [
-        long_line(MIB), long_line(MIB, 2)]
-
-    assert old.stop() == 0
-    old.bin = BIN
-    old.start("--set", "databases.encoding=bytes", "--set", "limits.body_bytes=64KiB")
-    cluster.wait_ready()
-    write(old, "/write?db=old", b'latin,ort=K\xf6ln s="\xb0" 1')  # An old device stays in its series.
-    check_old_names(cluster)
-    stored = lines(cluster, "old")
-    assert [line for line in stored if line[:1] != b"#"] == sorted(body.replace(b"\0", "␀".encode()).splitlines())
-    for form in ("lp", "jsonl"):
-        export = run(cluster, "export", "--db", "old", "--format", form)
-        assert form == "lp" or all(json.loads(line.decode()) for line in export.splitlines())
-        run(cluster, "import", "--db", form, "--format", form, "-", data=export)
-        assert lines(cluster, form) == stored

@@ -51,8 +51,6 @@ class SecuredSite:
         config.write_text(f"tls-ca = {self.pki.path('ca.crt')}\n")
         self.environment = {"MILLRACE_CONFIG": str(config)}
         cluster.start()
-        wait_until(lambda: self.command("cluster", "finalize", "--node", self.node.dir / "admin.sock").returncode == 0,
-                   "the site is not finalized")
         self.admin("role", "set", "admin", "admin")  # The status of a node is read with this certificate.
         for role in ROLES:
             self.add(role, role)
@@ -464,9 +462,9 @@ def test_only_a_writer_may_request_leases(site, who):
         assert is_denied(secure, frame(LEASE, payload=b"\1" * 16 + b"\0\0")) == (who != "writer.crt")
 
 
-def test_an_old_client_gets_a_code_that_it_knows(site):
+def test_a_device_that_reports_no_level_gets_a_code_that_it_knows(site):
     with connect(site.node.native, site.context("nobody")) as secure:
-        kind, payload = exchange(secure, hello(b"libmillrace 0.1.0"))
+        kind, payload = exchange(secure, hello(b"pump"))
         assert (kind, payload[0]) == (ERROR, INVALID) and b"authentication required" in payload
 
 

@@ -10,7 +10,7 @@ import subprocess
 
 import pytest
 
-from harness import BIN, millrace, must, releases, run, spawn, wait_until
+from harness import BIN, millrace, must, run, spawn, wait_until
 from harness.machines import Machine, Machines
 from harness.managed import node_status, strict_context, wait_serving
 from harness.programs import cannot_run, wait_success
@@ -185,32 +185,6 @@ def test_a_copy_of_a_disk_does_not_take_the_place_of_its_node(site):
     site.nodes.remove(copy)
     site.wait_settled()
     assert "node 3 has moved" not in a.tail(1000)
-
-
-@pytest.mark.extra
-@releases.needs("0.10.0")
-def test_addresses_change_during_a_rolling_upgrade(site):
-    a, b, c = site.found(3, releases.programs("0.10.0"))
-
-    # The new release has never seen the machine at its old address, and so cannot tell this from NAT.
-    c.bin = BIN
-    c.move()
-    assert "node recover" not in wait_problem(c, "is not an address of its machine")
-    wait_success(lambda: a.run("cluster", "add", 3, c.address))
-    site.wait_settled()
-
-    for node in a, b:
-        node.bin = BIN
-        node.move(node.address)
-        site.wait_settled()
-    b.move()
-    site.wait_settled()
-    assert node_status(a)["level"] == 9
-
-    b.bin = releases.programs("0.10.0")
-    b.move(b.address)
-    wait_serving(b)
-    assert wait_success(lambda: b.run("export")).splitlines() == site.rows
 
 
 @pytest.fixture(name="network")

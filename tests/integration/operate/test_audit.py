@@ -8,7 +8,7 @@ import urllib.parse
 
 import pytest
 
-from harness import BIN, frames, mqtt, must, otlp_wire, prometheus_wire, releases, wait_until
+from harness import frames, mqtt, must, otlp_wire, prometheus_wire, wait_until
 from harness.clocks import YEAR, Clocks
 from harness.disks import Disks
 from harness.machines import Machines, token_in
@@ -284,33 +284,6 @@ def test_a_database_of_that_name_stays_its_users_and_an_open_site_has_no_trail(m
     admin(node, "db", "drop", "_audit", "--yes")
     wait_event(node, STORAGE, action="drop database", object="_audit", outcome="ok")
     assert [row["action"] for row in events(node, STORAGE)][:3] == ["create database", "configure", "drop database"]
-
-
-@releases.needs("0.10.0")
-def test_a_database_with_the_storage_name_stays_usable_and_prevents_finalizing(make_cluster):
-    cluster = make_cluster(nodes=1, shards=1, workers=1, settings=REQUIRED,
-                           programs=releases.programs("0.10.0"))
-    node = cluster.nodes[0]
-    node.start()
-    admin(node, "write", "--db", STORAGE, data="events action=1 1\n")
-    token = new_token(node, "ann", "reader,writer")
-    assert node.stop() == 0
-    cluster.bin = node.bin = BIN
-    node.start()
-
-    remedy = "export the database, drop it"
-    wait_until(lambda: remedy in node.run("cluster", "finalize").stderr, node.tail, pause_max=COMMAND_PAUSE)
-    wait_until(lambda: remedy in node.tail(), node.tail)
-    wait_success(lambda: as_client(node, token, "write", "--db", STORAGE, data="events action=2,other=3 2\n"))
-    admin(node, "query", "--db", STORAGE, "DELETE FROM events WHERE time = 1")
-    assert must(as_client(node, token, "export", "--db", STORAGE)).endswith("events action=2,other=3 2\n")
-    assert STORAGE in admin(node, "db", "list") and STORAGE in query(node, token, "SHOW DATABASES")[1]
-
-    admin(node, "db", "drop", STORAGE, "--yes")
-    admin(node, "cluster", "finalize")
-    admin(node, "role", "set", "bob", "reader")
-    wait_event(node, object="bob", outcome="ok")
-    assert [row["action"] for row in events(node)] == ["set role"]
 
 
 def test_a_revocation_is_one_entry_although_the_command_polls(tmp_path):

@@ -121,7 +121,6 @@ def test_browsers_get_a_narrow_certificate_and_all_stay_across_a_restart(node):
     assert served(node.http, node.ca) and not served(node.http, browser_ca)
 
 
-@releases.needs(releases.PREVIOUS)
 def test_what_the_previous_release_has_handed_out_outlasts_an_upgrade_a_join_and_a_restore(tmp_path, monkeypatch):
     """A browser's exception is tied to the bytes of a certificate, which a node never stores, but signs again."""
     def cas(machine):

@@ -5,8 +5,8 @@ import subprocess
 
 import pytest
 
-from harness import (BIN, TIMEOUT, Load, millrace, must, past_elections, release_ports, releases, reserve_ports, run,
-                     spawn, wait_success, wait_until)
+from harness import (BIN, TIMEOUT, Load, millrace, must, past_elections, release_ports, reserve_ports, spawn,
+                     wait_success, wait_until)
 
 pytestmark = pytest.mark.default_election_timeout
 
@@ -23,9 +23,7 @@ def test_bad_arguments_are_refused_before_connecting(arguments, said, tmp_path):
     assert result.returncode == 2 and said in result.stderr, result.stderr
 
 
-@pytest.mark.parametrize("release", ["this release", releases.param("0.4.0")])
-def test_changes_reach_the_leader_and_wait_says_what_is_missing(make_cluster, release):
-    checker = (BIN if release == "this release" else releases.programs(release)) / "millrace"
+def test_changes_reach_the_leader_and_wait_says_what_is_missing(make_cluster):
     cluster = make_cluster(workers=1).start()
     follower = next(node for node in cluster.nodes if node.status()["meta_leader"] != node.number)
 
@@ -67,14 +65,14 @@ def test_changes_reach_the_leader_and_wait_says_what_is_missing(make_cluster, re
         must(node.run("node", "wait", "--caught-up"))
     must(new.run("node", "drain"))
 
-    # Releases that count nodes would let one of five go, although a shard has only two voters left.
+    # A check that counted nodes would let one of five go, although a shard has only two voters left.
     spare = cluster.add_node()
     next(node for node in cluster.nodes if node not in (follower, spare) and
          any(node.number in shard["voters"] for shard in run_cluster("nodes")["shards"])).kill()
     wait_until(lambda: "is whole on 2 of 3 nodes" in cluster.run("cluster", "check").stdout, follower.tail)
     waited = follower.run("cluster", "wait")
     assert waited.returncode == 0 and re.search(r"warning: node \d is down", waited.stderr), waited
-    checked = run(checker, "cluster", "check", "--node", cluster.natives())
+    checked = cluster.run("cluster", "check")
     assert "no node may go down" in checked.stdout, checked
 
     # The last report of the meta leader is still valid here, but nobody confirms the map.
@@ -82,13 +80,6 @@ def test_changes_reach_the_leader_and_wait_says_what_is_missing(make_cluster, re
         if node is not follower and node.is_up():
             node.kill()
     assert "timed out" in refused("wait", "--timeout", "1ms")
-
-
-def test_a_site_without_a_map_says_how_to_get_one(make_cluster):
-    cluster = make_cluster(nodes=1, shards=1, workers=1, upgraded=True).start()
-    assert cluster.nodes[0].status()["site"] is None
-    result = cluster.run("cluster", "add", 2, "127.0.0.1")
-    assert result.returncode == 1 and "run millrace cluster finalize" in result.stderr, result.stderr
 
 
 @pytest.mark.parametrize("protocol, batch", [("messages", 1), ("http", 20)])

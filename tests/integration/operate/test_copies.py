@@ -6,7 +6,7 @@ import subprocess
 
 import pytest
 
-from harness import BIN, SEED, TIMEOUT, millrace, must, releases, spawn, wait_until
+from harness import BIN, SEED, TIMEOUT, millrace, must, spawn, wait_until
 from harness.faults import put_back, snapshot, wait_rejoined
 from harness.rows import fill, read, write_rows
 
@@ -227,22 +227,6 @@ def test_a_writer_continues_after_a_recovery(site):
         _, said = writer.communicate("d,k=early v=4711 0\n", timeout=TIMEOUT)
     assert writer.returncode == 0, said
     assert [line for line in read(site, a) if ",4711," in line], said
-
-
-def test_a_disk_that_was_replaced_under_the_first_release_is_no_copy(make_cluster):
-    site = make_cluster(shards=2, settings=SMALL + "log: {file_bytes: 32MiB}\n", upgraded=True).start()
-    write(site.nodes[0], 100)
-    site.wait_equal()
-    _, b, c = site.nodes
-    for programs in (releases.programs(releases.FIRST), BIN):
-        for node in (c, b):
-            assert node.stop() == 0
-            if node is b and programs != BIN:
-                shutil.rmtree(b.dir)
-            node.bin = programs
-            node.start()
-            wait_rejoined(site, node)
-    assert not [node.number for node in site.nodes if re.search("is stale|directory as stale", node.log.read_text())]
 
 
 def test_a_group_that_waits_for_its_state_keeps_its_log(make_cluster):

@@ -6,7 +6,7 @@ import urllib.parse
 
 import pytest
 
-from harness import BIN, Cluster, frames, must, releases, run, wait_until
+from harness import BIN, Cluster, frames, must, run, wait_until
 from harness.managed import ManagedSite, strict_context
 from harness.webhooks import Hook, put
 
@@ -270,18 +270,14 @@ def test_only_an_admin_of_a_site_with_authentication_manages_webhooks(site, make
         assert status == 403 and "access.required" in text
 
 
-@releases.needs("0.11.0")
-def test_the_trail_names_an_editor_and_an_older_cli_takes_it_for_a_reader(tmp_path):
-    old = releases.programs("0.11.0") / "millrace"
+def test_the_trail_names_an_editor(tmp_path):
     with ManagedSite(tmp_path, shards=1) as site:
         node = site.found()
         token = site.cluster_command("invite", "--client", "ann", "--role", "editor", "--db", "plant")["token"]
         home = {"HOME": str(tmp_path), "XDG_CONFIG_HOME": str(tmp_path)}
-        must(run(old, "join", token, environment=home))
-        for program, role in (BIN / "millrace", "editor"), (old, "reader"):
-            for command in ("role", "list"), ("cluster", "invite", "--list"):
-                listed = must(run(program, *command, "--json", "--node", node.dir / "admin.sock"))
-                assert f'"roles":["{role}"]' in "".join(listed.split())
+        must(run(BIN / "millrace", "join", token, environment=home))
+        for command in ("role", "list"), ("cluster", "invite", "--list"):
+            assert '"roles":["editor"]' in "".join(site.admin(*command, "--json").split())
 
         must(run(BIN / "millrace", "config", "put", "dashboards/a", "-", data=json.dumps(board()), environment=home))
         node.context = strict_context(site.ca.read_text())
@@ -292,17 +288,3 @@ def test_the_trail_names_an_editor_and_an_older_cli_takes_it_for_a_reader(tmp_pa
         wait_until(lambda: all(line in site.admin(*trail) for line in (
             "ann,dashboards/a,ok", "ann,rules/b.alarm,ok", "ann,dashboards/c,denied", "client, role editor")),
             lambda: site.admin(*trail))
-
-
-@releases.needs("0.11.0")
-def test_the_role_waits_for_its_feature_level(tmp_path):
-    with Cluster(tmp_path, nodes=1, shards=1, workers=1, programs=releases.programs("0.11.0")) as site:
-        node = site.start().nodes[0]
-        site.bin = node.bin = BIN  # The new CLI first meets the old node.
-        for _ in range(2):
-            for command in "role set ann editor", "cluster invite --client ann --role editor":
-                assert "requires feature level 11" in node.run(*command.split()).stderr
-            assert node.stop() == 0
-            site.start()
-        must(node.run("cluster", "finalize"))
-        must(node.run("role", "set", "ann", "editor"))

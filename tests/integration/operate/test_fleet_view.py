@@ -3,7 +3,7 @@ import json
 import time
 
 import pytest
-from harness import BIN, frames, must, releases, wait_until
+from harness import frames, must, wait_until
 from harness.problems import add_udp_port, listed, lose_a_row, wait_healthy, wait_problem
 from harness.reporting_site import CONTACTS, REGISTRY, ReportingSite, fleet, report, wait_site
 from harness.uplink import Center, Site
@@ -116,30 +116,6 @@ def test_a_site_speaks_only_for_itself_and_its_text_stays_text(make_cluster):
     for path in "/page/status", "/metrics":
         assert "site_silent" in get(path, reader)[1] and "ship-" not in get(path, reader)[1]
     assert "millrace_fleet_sites_silent 2" in get("/metrics", reader)[1]
-
-
-@releases.needs("0.10.0")
-def test_either_end_may_run_an_older_release(make_cluster):
-    old = releases.programs("0.10.0")
-    center = Center(make_cluster(nodes=1, shards=1, workers=1, programs=old))
-    older = Site(make_cluster(nodes=1, shards=1, workers=1, programs=old), center, "older")
-    newer = Site(make_cluster(nodes=1, shards=1, workers=1), center, "newer")
-    node = center.cluster.nodes[0]
-    with older.gateway(), newer.gateway():
-        center.cluster.bin = BIN
-        newer.write("pump v=1 1")
-        newer.wait_equal()
-        assert "before 0.11.0" in center.run("fleet").stderr
-        assert node.stop() == 0
-        node.bin = BIN
-        node.start()
-        wait_until(lambda: "needs feature level 10" in center.run("fleet").stderr, lambda: center.run("fleet"))
-        center.admin("cluster", "finalize")
-        shown = wait_site(center, "older", lambda each: each["state"] == "connected")
-        assert (shown["version"], shown["lag_s"], shown["problems"]) == ("0.10.0", None, None)
-        wait_site(center, "newer", lambda each: each["problems"] == [])
-        older.write("pump v=2 2")
-        older.wait_equal()
 
 
 def test_a_site_that_was_never_heard_is_listed_and_missed_until_its_client_is_dropped(make_cluster):

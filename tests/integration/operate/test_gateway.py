@@ -204,16 +204,3 @@ def test_a_lease_needs_the_permissions_of_its_work(make_cluster, tmp_path):
     with Gateway(tmp_path / "g.yaml", config) as gateway:
         gateway.wait_said("uplink=hq gets no lease: permission denied for the database d")
     assert "has the lease" not in gateway.said()
-
-
-@pytest.mark.long
-def test_a_gateway_excludes_older_ones_before_and_after_the_site_is_finalized(make_cluster, devices, tmp_path):
-    site = make_cluster(nodes=1, shards=1, workers=1, upgraded=True).start()
-    node, url = site.nodes[0], devices.urls()[0]
-    with Watched(tmp_path / "g.yaml", site, modbus=[bus(devices, "d")]) as gateway:
-        wait_until(lambda: gateway.metric("bus_polling"), gateway.said)
-        assert renew(node, "any", [url, "other"]) is None and renew(node, "any", [url]) == [NOT_HELD]
-        site.finalize()
-        wait_until(lambda: renew(node, "any", [url, "other"]) == [GRANTED] and gateway.metric("bus_polling"),
-                   gateway.said)
-        assert renew(node, "any", [url]) == [NOT_HELD]

@@ -1,11 +1,10 @@
 """Nodes whose identity is wrong: different fixed settings, or an ID or ports that are in use."""
 import copy
-import re
 import shutil
 
 import pytest
 
-from harness import BIN, millrace, must, releases, wait_until
+from harness import millrace, must, wait_until
 
 pytestmark = pytest.mark.default_election_timeout
 
@@ -59,16 +58,12 @@ def moved(config, old, new):
     return config.replace(str(old.dir), str(new.dir))
 
 
-@pytest.mark.parametrize("programs", ["this release", "the first release"])
-def test_a_directory_refuses_other_values_and_keeps_its_rows(make_cluster, programs):
+def test_a_directory_refuses_other_values_and_keeps_its_rows(make_cluster):
     cluster = make_cluster(nodes=1, **SMALL)
     node = cluster.nodes[0]
-    if programs == "the first release":
-        node.bin = releases.programs(releases.FIRST)
     cluster.start()
     write(cluster)
     assert node.stop() == 0
-    node.bin = BIN
     for shards in (1, 8):
         assert f"cluster.shards is {shards} here, but 2" in refused(node, "--set", f"cluster.shards={shards}")
     cluster.start()
@@ -81,26 +76,6 @@ def test_a_directory_refuses_other_values_and_keeps_its_rows(make_cluster, progr
     shutil.rmtree(node.dir)
     must(millrace("restore", "--id", "1", "--cluster", "new", backup, node.dir))
     assert "but 4096" in refused(node, "--set", "cluster.id=new", "--set", "storage.producers_max=64")
-
-
-@pytest.mark.parametrize("before, after", [(1, 3), (3, 5)])
-def test_without_a_site_map_other_node_ids_are_refused_with_a_way_that_works(make_cluster, before, after):
-    small, large = make_cluster(nodes=before, upgraded=True, **SMALL), make_cluster(nodes=after, **SMALL)
-    small.start()
-    write(small)
-    exported = small.dir / "plant.jsonl"
-    assert small.run("export", "--db", "plant", "--format", "jsonl", exported).returncode == 0
-    small.wait_equal()
-    for node in small.nodes:
-        node.kill()
-    for _ in ("by its charter", "by its log"):
-        said = refused(large.nodes[0], "--set", f"node.data_dir={small.nodes[0].dir}")
-        assert re.search("cluster.nodes has the ids 1,2,3.* millrace export and import with a new site", said), said
-        (small.nodes[0].dir / "charter").unlink(missing_ok=True)
-    large.start()
-    assert large.run("db", "create", "plant").returncode == 0
-    assert large.run("import", "--db", "plant", exported).returncode == 0
-    assert rows(large) == ROWS
 
 
 def test_a_node_that_began_with_wrong_values_is_kept_out_until_they_are_right(make_cluster):

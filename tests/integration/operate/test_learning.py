@@ -4,8 +4,7 @@ import re
 
 import pytest
 
-from harness import BIN, millrace, must, releases, run, wait_success, wait_until
-from harness.managed import ManagedSite, wait_serving
+from harness import BIN, millrace, must, run, wait_success, wait_until
 from harness.stored_uplink import Managed, clusters, site_with_center
 from harness.waiting import COMMAND_PAUSE
 
@@ -128,24 +127,3 @@ def test_the_gateway_of_a_node_tries_loopback(new_cluster):
     with site.own:
         eventually(lambda: f"127.0.0.1:{site.node.native}" in text_of(joined.with_suffix(".learned")),
                    "the gateway has not reached its node")
-
-
-@releases.needs("0.10.0")
-def test_an_older_release_and_this_one_share_a_client_file(tmp_path):
-    old = releases.programs("0.10.0")
-    with ManagedSite(tmp_path, shards=1, programs=old) as cluster:
-        node = cluster.found()
-        laptop = Laptop(cluster)
-        result = laptop.run("db", "list")
-        assert (result.returncode, result.stderr) == (0, "") and not laptop.learned.exists()
-
-        assert node.stop() == 0
-        node.bin = BIN
-        node.start()
-        wait_serving(node)
-        laptop.file.chmod(0o400)
-        assert laptop.run("db", "list").returncode == 0 and not laptop.learned.exists()
-        laptop.file.chmod(0o600)
-        must(laptop.run("ca", "rotate"))
-        assert cluster.admin("ca", "show") in laptop.learned.read_text()
-        must(laptop.run("db", "list", programs=old))

@@ -116,19 +116,18 @@ def test_a_scrub_at_the_admin_socket_reaches_every_node(site):
 
 def test_a_site_that_is_not_managed_has_no_ca_to_rotate(make_cluster):
     node = make_cluster(nodes=1, shards=1).start().nodes[0]
-    wait_until(lambda: (status := node.status())["level"] == status["speaks"], "the feature level stays low")
     refused = node.run("ca", "rotate", "--yes")
     assert refused.returncode != 0 and "has its own CA, and keys to revoke" in refused.stderr, refused
 
 
 def test_a_node_with_rows_becomes_managed_and_never_opens_or_founds_otherwise(tmp_path):
-    with ManagedSite(tmp_path, upgraded=True) as site:
+    with ManagedSite(tmp_path) as site:
         node = site.start().nodes[0]
         write(node, "t v=1 1")
-        assert node.status()["level"] == 1 and node.stop() == 0
+        assert node.stop() == 0
         site.found()
         status = node_status(node)
-        assert status["level"] == status["speaks"] and "t v=1 1" in rows(node)
+        assert "t v=1 1" in rows(node)
         assert status["tls"]["managed"] and status["tls"]["mode"] == "demand" and status["tls"]["problems"] == []
         wait_until(lambda: not list(node.dir.glob("keys/founder*")), "the founder's file stays")
         token = site.new_token("me")
@@ -151,9 +150,8 @@ def test_a_node_with_rows_becomes_managed_and_never_opens_or_founds_otherwise(tm
         fails_to_start(node, "invite --replace 1")
 
 
-@pytest.mark.parametrize("release", [releases.PREVIOUS, releases.param("0.7.0")])
-def test_clients_keep_their_ca_for_three_rotations(site, release):
-    old = releases.programs(release)
+def test_clients_keep_their_ca_for_three_rotations(site):
+    old = releases.programs(releases.PREVIOUS)
     node = site.found()
     first, token = site.ca.read_text(), site.new_token("me")
     assert certificate(node.native, first)["notAfter"] == "Dec 31 23:59:59 9999 GMT"

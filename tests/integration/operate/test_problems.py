@@ -64,12 +64,10 @@ def test_a_loss_stays_until_it_is_acknowledged_and_a_known_problem_does_not_fail
 
 
 # Nodes before 0.9.0 keep no list, so their problems are derived from their status, and named by their kind.
-@pytest.mark.parametrize("release, exit_code, label", [
-    (releases.PREVIOUS, 1, "not loaded: "), releases.param("0.8.2", 0, "rule_file: ")])
-def test_nodes_of_an_earlier_release_have_their_problems_listed(make_cluster, tmp_path, release, exit_code, label):
+def test_nodes_of_the_previous_release_have_their_problems_listed(make_cluster, tmp_path):
     path = tmp_path / "rules.yml"
     path.write_text("groups: [{name: a, rules: [{alert: A, expr: vector(1)}]}]")
-    cluster = make_cluster(shards=1, workers=1, programs=releases.programs(release),
+    cluster = make_cluster(shards=1, workers=1, programs=releases.programs(releases.PREVIOUS),
                            settings=f"rules: {{files: [{path}]}}\n").start()
     first, second, third = cluster.nodes
 
@@ -90,5 +88,5 @@ def test_nodes_of_an_earlier_release_have_their_problems_listed(make_cluster, tm
     must(cluster.run("status", "--json"))
     path.write_text("groups: [")
     second.process.send_signal(signal.SIGHUP)
-    shows(exit_code, f"{label}{path}")
+    shows(1, f"not loaded: {path}")
     assert any(str(path) in problem["cause"] for problem in third.status()["problems"])

@@ -7,7 +7,7 @@ import struct
 
 import pytest
 
-from harness import millrace, must, releases, wait_until
+from harness import millrace, must, wait_until
 from harness.faults import put_back, snapshot, wait_rejoined
 from harness.frames import crc32c
 from harness.rows import count_rows, write_rows
@@ -353,28 +353,6 @@ def test_backups_under_load_and_moves_restore_onto_two_other_nodes(make_cluster,
 
 
 @pytest.mark.long
-def test_a_site_without_a_map_recovers_and_restores_as_before(make_cluster, tmp_path):
-    site = make_cluster(shards=2, settings=SMALL, upgraded=True).start()
-    a, b, c = site.nodes
-    write_rows(a, 0)
-    site.wait_equal()
-    back_up(site, a, tmp_path / "copy")
-    command = ["restore", "--id", 1, "--cluster", "again", tmp_path / "copy", tmp_path / "new"]
-    assert "feature level 6" in millrace(*command, "--nodes", "1").stderr
-    must(millrace(*command))
-    b.kill()
-    c.kill()
-    assert "--lost needs a site map" in recover(a, "--lost", "2,3").stderr
-    wait_recovered(a)
-    for node in b, c:
-        node.start()
-    wait_until(lambda: history(a).get("voters") == 3, a.tail)
-    wait_rejoined(site, c)
-    assert (a.dir / "witness.mrw").read_bytes()[12] == 1, "a rollback must still be possible"
-    assert count_rows(site, "--consistency", "any", node=c) == 500
-
-
-@pytest.mark.long
 def test_a_data_node_outlives_its_peer_and_the_arbiter(make_cluster, tmp_path):
     site = grow(make_cluster, 2, shards=2)
     arbiter = site.add_node(arbiter=True)
@@ -402,19 +380,6 @@ def test_half_of_the_nodes_come_back_with_empty_disks(make_cluster, count):
     wait_until(lambda: all(len(nodes) == min(count, 3) for nodes in voters(site)), site.site_map)
     site.wait_ready()
     assert count_rows(site, node=site.nodes[0]) == ROWS
-
-
-@pytest.mark.long
-@pytest.mark.parametrize("release", [releases.PREVIOUS, releases.param("0.6.0")])
-def test_a_backup_of_an_earlier_release_is_restored(make_cluster, tmp_path, release):
-    old = make_cluster(nodes=1, shards=2, settings=SMALL, programs=releases.programs(release)).start()
-    write_rows(old.nodes[0], 0)
-    must(old.run("backup", old.nodes[0].dir, tmp_path / "copy"))
-    site = make_cluster(nodes=1, shards=2, settings=SMALL)
-    node = site.nodes[0]
-    node.config.write_text(node.config.read_text().replace("id: test", "id: again"))
-    must(millrace("restore", "--id", 1, "--cluster", "again", tmp_path / "copy", node.dir))
-    assert count_rows(site.start()) == 500
 
 
 def test_the_library_recovers_a_site_only_in_the_era_that_it_names(make_cluster, tmp_path):

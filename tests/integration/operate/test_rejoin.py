@@ -215,11 +215,9 @@ def test_one_that_dies_while_it_begins_again(make_cluster):
     carries_the_site(cluster, node, whole)
 
 
-@pytest.mark.parametrize("upgraded, reason", [(True, "waiting for node 2 to report its term"),
-                                              (False, "waiting for a leader")], ids=["no map", "map"])
-def test_it_waits_for_whom_it_has_to_ask(make_cluster, upgraded, reason):
-    """A node that has forgotten its votes needs a quorum of the others, or all of them in a site without a map."""
-    cluster = make_cluster(shards=1, workers=1, upgraded=upgraded)
+def test_it_waits_for_whom_it_has_to_ask(make_cluster):
+    """A node that has forgotten its votes needs a quorum of the others."""
+    cluster = make_cluster(shards=1, workers=1)
     cluster.start()
     write_rows(cluster.nodes[0], 0)
     cluster.wait_equal()
@@ -229,7 +227,7 @@ def test_it_waits_for_whom_it_has_to_ask(make_cluster, upgraded, reason):
     away.kill()
     shutil.rmtree(node.dir)
     node.start("--rejoin")
-    wait_until(lambda: reason in str(rejoining(node)), node.tail)
+    wait_until(lambda: "waiting for a leader" in str(rejoining(node)), node.tail)
     wait_until(lambda: "rejoins: group 1 lost its log" in cluster.run("status").stdout, "status does not tell")
     # No majority without a vote of the lost one.
     wait_until(lambda: third.status()["shards"][0]["leader"] == 0, third.tail)

@@ -6,7 +6,7 @@ import re
 
 import pytest
 
-from harness import millrace, must, releases, wait_until
+from harness import millrace, must, wait_until
 from harness.machines import Machines
 
 
@@ -54,25 +54,6 @@ def test_the_file_of_an_enrollment_admits_the_same_devices_after_a_restore(tmp_p
         assert "meter" in accepted(new)
         assert re.search("the only token of meter.* no valid token", new.sudo("token", "drop", "meter").stderr)
         assert "no client metre; millrace role list shows" in new.sudo("token", "drop", "metre").stderr
-
-
-@pytest.mark.parametrize("release", [releases.param("0.12.8")])
-def test_a_backup_from_before_the_upgrade_keeps_revoked_devices_out(release, tmp_path):
-    with Machines(tmp_path) as site:
-        old, new = site.add(), site.add()
-        old.bin = releases.programs(release)
-        old.complete("init", "--name", "p", "--shards", 1)
-        printed = must(old.sudo("role", "enroll", "-", "writer", data="meter\nstolen\n"))
-        must(old.sudo("backup", old.dir, tmp_path / "monday"))
-        must(old.sudo("role", "drop", "stolen"))
-        old.kill()
-
-        must(millrace("restore", "--id", 1, "--cluster", "q", "--nodes", 1, tmp_path / "monday", new.dir))
-        new.complete("init", "--name", "q", "--site-key", old.dir / "keys/site.key")
-        result = new.sudo("role", "enroll", "-", "writer", data=printed)
-        assert result.returncode == 1 and "stolen: it was revoked" in result.stderr, result
-        clients = must(new.sudo("role", "list"))
-        assert "meter" in clients and "stolen" not in clients
 
 
 @pytest.mark.skipif(os.geteuid() != 0, reason="only root gives files away")

@@ -12,7 +12,7 @@ import time
 
 import pytest
 
-from harness import BIN, ENVIRONMENT, ROOT, SEED, millrace, must, releases, spawn, total, wait_success, wait_until
+from harness import BIN, ENVIRONMENT, ROOT, SEED, millrace, must, spawn, total, wait_success, wait_until
 from harness.ledger import DAY, Key, RollupLedger, UplinkLedger
 from harness.machines import Machines
 from harness.managed import ManagedSite
@@ -290,33 +290,3 @@ def test_a_full_disk_leaves_nothing_behind(make_disk, make_cluster, tmp_path):
     failed = restore([tmp_path / "backup"], node.dir, 4)
     assert failed.returncode == 1 and "disk full" in failed.stderr
     assert [path for path in node.dir.iterdir() if path.name != "lost+found"] == []
-
-
-@releases.needs("0.10.0")
-def test_an_older_release_is_split_and_its_writer_cannot_use_its_old_ids(make_cluster, tmp_path):
-    """Both restores have one name, so the writer cannot tell the sites apart by that."""
-    old = releases.programs("0.10.0")
-    cluster = make_cluster(nodes=1, shards=2, workers=1, settings=SMALL, programs=old).start()
-    site, node, backup = End(cluster, "default"), cluster.nodes[0], tmp_path / "backup"
-    site.write(mixed_rows(0, 6000))
-    rows = site.export()
-    site.admin("backup", node.dir, backup)
-    assert node.stop() == 0
-    node.bin = BIN
-    must(restore([backup], renamed(cluster, 2).nodes[0].dir, 0))
-    cluster.start()
-    with spawn(old / "millrace", "write", "--node", cluster.natives(), "--timeout", "3s", "-", text=True,
-               stdin=subprocess.PIPE, stderr=subprocess.PIPE) as writer:
-        writer.stdin.write(mixed_rows(6000, 122))
-        writer.stdin.flush()
-        wait_until(lambda: len(site.export()) == 6122, "the writer does not write", pause_max=COMMAND_PAUSE)
-        assert node.stop() == 0
-        must(restore([backup], renamed(cluster, 4).nodes[0].dir, 4))
-        cluster.start()
-        said = writer.communicate(mixed_rows(7000, 122))[1]
-    assert writer.returncode != 0 and "was recovered" in said, said
-    assert site.export() == rows
-
-    site.admin("backup", node.dir, tmp_path / "later")
-    refused = millrace("restore", "--id", 1, "--cluster", "test", tmp_path / "later", tmp_path / "new")
-    assert refused.returncode == 1 and "had this name before it was split" in refused.stderr

@@ -38,8 +38,7 @@ def node(pki, make_shared_cluster):
     configure(node, settings(pki, node, "demand", deny=True))
     node.context = pki.context("client")
     cluster.start()
-    for words in (["cluster", "finalize"], ["role", "set", "reader", "reader"]):
-        must(node.run(*words))
+    must(node.run("role", "set", "reader", "reader"))
     assert ask(node.peer, pki.context("node2")) and ask(node.peer, chain(pki, "good")), "good ones get in"
     assert counter(node, "link_received_bytes") > 0
     return node

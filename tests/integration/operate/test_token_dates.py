@@ -5,9 +5,8 @@ import socket
 import time
 
 import pytest
-from harness import BIN, frames, millrace, mqtt, must, releases, wait_success, wait_until
+from harness import frames, millrace, mqtt, wait_success, wait_until
 from harness.clocks import DAY, YEAR, Clocks
-from harness.machines import Machines
 from harness.problems import listed, wait_problem
 from harness.waiting import COMMAND_PAUSE, TIMEOUT
 
@@ -130,44 +129,6 @@ def test_an_expired_token_is_refused_on_every_port_whatever_the_clock_says(make_
     wait_login(node, weekly, 200)
     assert login(node, brief)[0] == 401
     wait_token(node, "probe", lambda token: token["created_unix_s"] < time.time() + 60)
-
-
-@releases.needs("0.10.0")
-def test_a_token_of_an_older_release_has_no_creation_time(make_cluster):
-    cluster = make_cluster(nodes=1, shards=1, workers=1, settings=REQUIRED,
-                           programs=releases.programs("0.10.0"))
-    node = cluster.nodes[0]
-    node.start()
-    token = add(node, "meter")
-    cluster.bin = BIN
-
-    def check_refusals():
-        for command in ["list"], ["add", "meter", "--expires", "1d"], ["add", "x", "--role=reader", "--expires=1d"]:
-            wait_until(lambda: "require feature level 10" in node.run("token", *command).stderr,
-                       lambda: node.run("token", *command), pause_max=COMMAND_PAUSE)
-        assert "finalize" in node.run("config", "set", "backup.every=24h").stderr
-        assert node.run("token", "add", "x").returncode == 1, "a client was left behind"
-
-    check_refusals()
-    assert node.stop() == 0
-    node.bin = BIN
-    node.start()
-    check_refusals()
-    roles = must(node.run("role", "list", "--json"))
-    admin(node, "cluster", "finalize")
-    assert admin(node, "token", "list").splitlines()[1].split() == "meter only unknown not seen never valid".split()
-    wait_login(node, token, 200)
-    assert wait_token(node, "meter", lambda token: token["last_use_unix_s"])["created_unix_s"] is None
-    assert admin(node, "role", "list", "--json") == roles
-
-
-@releases.needs("0.10.0")
-def test_an_older_leader_makes_the_cli_advise_an_upgrade(tmp_path):
-    with Machines(tmp_path) as machines:
-        machine = machines.add()
-        machine.bin = releases.programs("0.10.0")
-        machine.complete("init", "--name", "p")
-        assert "upgrade all nodes" in machine.sudo("ca", "show", "--browser").stderr
 
 
 def test_a_lifetime_needs_a_unit():

@@ -1,4 +1,4 @@
-"""A site of an earlier release, with an uplink, a subscription and a continuous query, is upgraded under load."""
+"""A site of the previous release, with an uplink, a subscription and a continuous query, is upgraded under load."""
 import concurrent.futures
 import contextlib
 import itertools
@@ -19,7 +19,7 @@ START_NS = (int(time.time()) - 86400) * 10**9
 
 
 class Writer:
-    """Writes numbered rows through the library of an earlier release, and keeps those that are acknowledged."""
+    """Writes numbered rows through the library of the previous release, and keeps those that are acknowledged."""
 
     def __init__(self, cluster):
         self.cluster, self.rows, self.is_over = cluster, [], threading.Event()
@@ -46,11 +46,9 @@ def change(node, programs):
     node.cluster.wait_ready()
 
 
-@pytest.mark.parametrize("release, first", [
-    (releases.PREVIOUS, "center"), pytest.param(releases.PREVIOUS, "site", marks=pytest.mark.long),
-    releases.param("0.6.0", "center"), releases.param("0.6.0", "site")])
-def test_a_site_is_upgraded_node_by_node_before_or_after_its_center(make_cluster, release, first):
-    old = releases.programs(release)
+@pytest.mark.parametrize("first", ["center", pytest.param("site", marks=pytest.mark.long)])
+def test_a_site_is_upgraded_node_by_node_before_or_after_its_center(make_cluster, first):
+    old = releases.programs(releases.PREVIOUS)
     center = Center(make_cluster(shards=3, workers=1, programs=old))
     site = Site(make_cluster(shards=2, workers=1, programs=old, settings="storage: {seal_bytes: 64KiB}\n"), center)
     node = site.cluster.nodes[0]

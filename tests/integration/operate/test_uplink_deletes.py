@@ -4,7 +4,7 @@ import time
 
 import pytest
 
-from harness import BIN, must, releases, wait_until
+from harness import must, wait_until
 from harness.uplink import Center, Site
 
 pytestmark = pytest.mark.default_election_timeout
@@ -193,51 +193,3 @@ def test_a_new_leader_records_the_rows_and_a_site_without_a_record_says_so(make_
         delete(2)
         assert "could not record" in site.wait_status(lambda status: status["refused"])["refusal"]
     assert center.rows_of(site.name) == days(2, 3)
-
-
-@releases.needs("0.6.0")
-@pytest.mark.long
-def test_the_center_keeps_its_rows_until_both_ends_and_the_gateway_are_at_level_7(make_cluster):
-    center = Center(make_cluster(nodes=1, programs=releases.programs("0.6.0")))
-    site = Site(make_cluster(nodes=1, shards=1, programs=releases.programs("0.6.0")), center)
-    old_gateway = site.gateway(2)
-
-    def upgrade(end):
-        node, = end.cluster.nodes
-        assert node.stop() == 0
-        node.bin = end.cluster.bin = BIN
-        node.start()
-        end.cluster.wait_ready()
-
-    def delete(day):
-        site.delete("--table", "pump", "--from", f"{NOW - day * DAY}ns")
-
-    def expect_refusal(count, text):
-        status = site.wait_status(lambda status: status["refused"] and status["refused"]["count"] == count)
-        assert text in status["refusal"] and center.rows_of(site.name) == rows
-
-    rows = days(*range(1, 7))
-    write(site, rows)
-    with old_gateway:
-        site.wait_equal()
-        site.wait_sent()
-    delete(1)
-    upgrade(site)
-    assert "feature level 7" in site.run("delete", "--db", "plant", "--table", "pump", "--all", "--local").stderr
-    with site.gateway():
-        expect_refusal(1, "this site was below feature level 7")
-        site.cluster.finalize()
-        delete(2)
-        expect_refusal(2, "the center is below feature level 7")
-        upgrade(center)
-        delete(3)
-        expect_refusal(3, "the center is below feature level 7")
-        center.cluster.finalize()
-        delete(4)
-        site.wait_sent()
-        assert center.rows_of(site.name) == days(1, 2, 3, 5, 6)
-    delete(5)
-    with old_gateway:
-        write(site, days(0))
-        site.wait_status(lambda status: status["deletes_skipped"])
-    assert center.rows_of(site.name) == days(0, 1, 2, 3, 5, 6)

@@ -50,7 +50,7 @@ class Plant:
         wait_success(lambda: site.nodes[0].run("db", "create", "default"))  # An alarm fails without its database.
         put(site.nodes[0], "webhooks/phone", {"url": self.hook.url})
         put(site.nodes[0], "rules/freezer.yml", ALARM)
-        self.gateways = [self.add_gateway("first", old)]  # Its release does not know may_be_off.
+        self.gateways = [self.add_gateway("first", old)]
         self.is_in_maintenance, self.failures = False, []
 
     def configuration(self, name, **keys):
@@ -167,7 +167,6 @@ class Plant:
             self.restart(nodes[2], self.gateways[0])
             self.site.bin = BIN
             wait_success(lambda: nodes[0].run("cluster", "finalize"))
-        # Not before, since the alerts of release 0.12.8 fire for the slots that a restart costs.
         wait_success(lambda: nodes[0].run("monitor", "on", "--every", "5s"))
         self.night()
         self.try_a_rollup()

@@ -95,8 +95,6 @@ def responses(topic: str, cases: list[Case], server: int | Cluster) -> list[str]
     """Load the topic's own database, if it has one, and send the cases. The nodes of a site take turns."""
     module = module_of(topic)
     ports, site = ([server], None) if isinstance(server, int) else ([node.http for node in server.nodes], server)
-    if site and getattr(module, "FINALIZED", False):
-        site.finalize()
     if database_of(topic) != "d":
         load(ports[0], database_of(topic), influxql_data.lines() + getattr(module, "LINES", []), site)
     return [send(ports[i % len(ports)], case) for i, case in enumerate(cases)]

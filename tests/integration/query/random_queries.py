@@ -1,6 +1,6 @@
 """Send random queries to this build and to the previous release, and print those whose responses differ.
 
-    tests/support/old_release.sh previous
+    tests/support/old_release.sh
     PYTHONPATH=tests:tests/integration MILLRACE_BIN=build/dev/bin python3 -m query.random_queries
 """
 import argparse
@@ -34,7 +34,7 @@ def fetch(port: int, request: Request) -> str:
             return response.status, response.read().decode()
 
     text = past_elections(attempt)[1]
-    # Earlier releases do not warn of integrals, or of a field with different types in its tables.
+    # InfluxDB does not warn of integrals, or of a field with different types in its tables.
     return without_own_warnings(text) if "integral(" in request.text or " a, b " in request.text else text
 
 
@@ -125,8 +125,8 @@ class Comparison:
 
 @contextlib.contextmanager
 def comparison(folder: pathlib.Path, seed: int, nodes: int = 1, upgrade: bool = False, with_influxdb: bool = False,
-               settings: str = "", release: str = releases.PREVIOUS) -> Iterator[Comparison]:
-    previous = releases.programs(release)
+               settings: str = "") -> Iterator[Comparison]:
+    previous = releases.programs(releases.PREVIOUS)
     with contextlib.ExitStack() as stack:
         site = stack.enter_context(Cluster(folder / "site", nodes, 3, settings=settings,
                                            programs=previous if upgrade else BIN)).start()
@@ -145,11 +145,10 @@ def main() -> int:
     parser.add_argument("--upgrade", action="store_true", help="compare during a rolling upgrade")
     parser.add_argument("--influxdb", action="store_true", help="also compare with Debian's influxdb")
     parser.add_argument("--settings", default="", help="YAML for the site, such as 'limits: {query_bytes: 4MiB}'")
-    parser.add_argument("--release", choices=releases.LEVELS, default=releases.PREVIOUS)
     options = parser.parse_args()
     with tempfile.TemporaryDirectory() as folder, comparison(
             pathlib.Path(folder), options.seed, options.nodes, options.upgrade, options.influxdb,
-            options.settings + "\n", options.release) as compared:
+            options.settings + "\n") as compared:
         if options.upgrade:
             compared.run_through_upgrade(history(options.seed), options.count)
         else:

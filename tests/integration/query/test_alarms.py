@@ -5,7 +5,7 @@ import time
 
 import pytest
 
-from harness import BIN, Cluster, millrace, mqtt, must, releases, wait_until
+from harness import Cluster, millrace, mqtt, must, wait_until
 from harness.clocks import DAY, Clocks
 from harness.managed import ManagedSite, wait_serving
 from harness.rules import Receiver, seconds
@@ -354,23 +354,6 @@ def test_a_faulty_request_is_refused_with_its_cause(page):
     assert page.call("/page/alarms?id=bad&base=0", HOT, headers={})[0] == 403
     assert page.call("/page/alarms?id=bad&base=0", {**HOT, "name": "a" * 20000})[0] == 413
     assert page.find("bad") is None
-
-
-@releases.needs("0.11.0")
-def test_alarms_wait_for_the_feature_level(make_cluster):
-    cluster = make_cluster(nodes=1, shards=1, workers=1, programs=releases.programs("0.11.0")).start()
-    node = cluster.nodes[0]
-    node.stop()
-    node.bin = cluster.bin = BIN
-    node.start()
-    node.wait_ready()
-    page = Client(node)
-    assert page.ok("/page/alarms")["alarms"] == []
-    assert "feature level 11" in page.call("/page/alarms?id=hot&base=0", HOT)[1]["error"]
-    rules = "groups: [{name: g, rules: [{alert: A, alarm: {table: t, field: f, above: 1}}]}]"
-    assert "feature level 11" in node.run("config", "put", "rules/a.yml", "-", data=rules).stderr
-    cluster.finalize()
-    put(node, "rules/a.yml", rules)
 
 
 def test_alerts_take_nothing_of_a_series_limit_and_give_nothing(page):

@@ -142,10 +142,3 @@ def test_readers_view_admins_edit_and_nobody_changes_data_from_the_page(tmp_path
                 status, text = node.post(path, body, keys["admin"])
                 assert status == 403 and "the web UI is read-only" in text, text
         assert node.run("export", "--db", "plant").stdout == "pump v=1 1\n"
-
-
-def test_a_site_that_is_not_finalized_names_the_remedy(tmp_path):
-    with Cluster(tmp_path, nodes=1, shards=1, workers=1, upgraded=True) as site:
-        node = site.start().nodes[0]
-        status, text = node.get("/page/dashboards", node.http)
-        assert status == 503 and "millrace cluster finalize" in text

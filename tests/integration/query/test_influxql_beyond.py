@@ -161,9 +161,9 @@ def test_the_command_prints_unsigned_differences(levels):
         "104", "-100", str(TOP - 1), str(TOP - 5), "-1"]
 
 
-def test_a_series_without_tags_is_listed_before_the_upgrade_is_finalized(make_cluster):
+def test_a_series_without_tags_is_listed(make_cluster):
     """A shard that has only this series of a table responds with a row that has no columns."""
-    cluster = make_cluster(nodes=1, shards=4, workers=1, upgraded=True).start()
+    cluster = make_cluster(nodes=1, shards=4, workers=1).start()
     keys = [f"t{i}{tags}" for i in range(10) for tags in ("", ",k=a")]
     write(cluster.nodes[0].http, "d", [f"{key} v=1 1" for key in keys])
     assert values(cluster, "SHOW SERIES") == [[key] for key in keys]

@@ -131,14 +131,6 @@ def test_a_mark_and_its_status_outlive_the_gateway_the_leader_and_the_site(make_
         mark_call(node, 0, SET)
 
 
-def test_no_mark_is_written_before_the_upgrade_is_finalized(make_cluster):
-    cluster = make_cluster(nodes=1, shards=1, workers=1, upgraded=True).start()
-    with pytest.raises(MarkError, match="cluster finalize"):
-        mark_call(cluster.nodes[0], 0, SET)
-    cluster.finalize()
-    assert mark_call(cluster.nodes[0], 0, SET).version > 0
-
-
 @pytest.mark.long
 def test_marks_move_with_their_shards_and_survive_a_recovery(make_cluster):
     cluster = make_cluster(shards=len(SHARDS), workers=1).start()

@@ -4,7 +4,7 @@ import urllib.parse
 
 import pytest
 
-from harness import millrace, must, prometheus_wire as wire, releases, wait_until
+from harness import prometheus_wire as wire, wait_until
 
 HOSTS = [f"web-{i:05}.plant-7.example.com" for i in range(10100)]
 CHOSEN = HOSTS[:10000]
@@ -64,17 +64,3 @@ def test_the_syntax_of_go_and_of_perl(node):
     assert run_query(node, "SELECT count(value) FROM cpu WHERE host =~ /^(?!web-0)/") == [[0, 100]]
     message = wire.read_message([[("__name__", "=", "cpu"), ("host", "=~", r"web-10000[\w-.]+")]], streamed=False)
     assert len(wire.results(wire.send(node.http, "/api/v1/read?db=d", wire.pack(message)))[0]) == 1
-
-
-@releases.needs("0.4.0")
-@pytest.mark.default_election_timeout
-def test_a_node_of_level_4_gets_only_the_lists_that_it_takes(make_cluster):
-    cluster = make_cluster(shards=1)
-    for old in cluster.nodes[1:]:
-        old.bin = releases.programs("0.4.0")
-    cluster.start()
-    new = cluster.nodes[0]
-    write(new, HOSTS[:100])
-    must(millrace("node", "drain", "--socket", new.dir / "admin.sock"))
-    assert run_query(new, f"SELECT count(value) FROM cpu WHERE host =~ /^{any_of(HOSTS[:1000])}$/") == [[0, 100]]
-    assert "level" in run_query(new, f"SELECT count(value) FROM cpu WHERE host =~ /^{any_of(CHOSEN)}$/")

@@ -16,8 +16,7 @@ FORM = {"Content-Type": "application/x-www-form-urlencoded", "Content-Encoding":
 
 @pytest.fixture(scope="module")
 def site(make_shared_cluster):
-    """It starts below the level at which shards evaluate PromQL."""
-    cluster = make_shared_cluster(shards=3, upgraded=True, settings=(
+    cluster = make_shared_cluster(shards=3, settings=(
         "storage: {seal_bytes: 64KiB}\nlimits: {query_bytes: 4MiB}\nprometheus: {lookback: 10m}\n")).start()
     counters = [(wire.labels("parts_total", job=f"line{i % 2}", instance=f"m{i}"),
                  [(1000 * at, wire.bits((i + 1) * (at - START + 3600))) for at in range(START - 300, END + 1, 15)])
@@ -89,17 +88,17 @@ def run_grafana_session(site, method):
         {"metric": {"__name__": "gone"}, "values": [[START, "1"], [START + 30, "1"]]}]
 
 
-def test_grafana_gets_the_same_responses_before_and_after_the_upgrade_is_finalized(site):
-    run_grafana_session(site, "POST")
-    assert site.nodes[1].metric("millrace_promql_pushdowns_total") == 0
-    raw_loads = site.nodes[1].metric("millrace_promql_raw_loads_total")
-    site.finalize()
-    run_grafana_session(site, "GET")
-    assert site.nodes[1].metric("millrace_promql_pushdowns_total") == raw_loads - 1  # All but the range selector.
+@pytest.mark.parametrize("method", ["POST", "GET"])
+def test_grafana_gets_its_responses_and_the_shards_evaluate_its_queries(site, method):
+    def counts():
+        return [site.nodes[1].metric(f"millrace_promql_{name}_total") for name in ("pushdowns", "raw_loads")]
+
+    pushdowns, raw_loads = counts()
+    run_grafana_session(site, method)
+    assert counts()[0] > pushdowns and counts()[1] == raw_loads + 1  # Only the range selector loads raw samples.
 
 
 def test_parameters_and_number_formats(site):
-    site.finalize()
     assert values(site, "sum(pump_on)", time=START + 599) == ["2"]  # By prometheus.lookback.
     assert values(site, "sum(pump_on)", time=START + 600) == []
     assert values(site, "sum(pump_on)", time=START + 600, lookback_delta="11m", consistency="linearizable") == ["2"]
@@ -126,7 +125,6 @@ def test_a_long_response_is_streamed_with_or_without_gzip(site):
 
 
 def test_errors_have_their_status_and_name_the_limit(site):
-    site.finalize()
     span = {"start": START, "end": START + 500, "step": "0.1"}
     slow = "max_over_time(quantile_over_time(0.5, vector(time())[6h:1s])[6h:1s])"
     for endpoint, parameters, status, kind, words in [

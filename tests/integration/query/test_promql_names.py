@@ -148,9 +148,8 @@ def test_health_checks_and_a_database_in_the_body(node):
         assert status == 200 or "put it in the URL" in json.loads(response.body)["error"]
 
 
-@pytest.mark.parametrize("release", [releases.PREVIOUS, releases.param("0.6.0")])
-def test_shards_of_an_earlier_release_group_by_own_names(make_cluster, release):
-    site = make_cluster(shards=3, workers=1, programs=releases.programs(release)).start()
+def test_shards_of_the_previous_release_group_by_own_names(make_cluster):
+    site = make_cluster(shards=3, workers=1, programs=releases.programs(releases.PREVIOUS)).start()
     new = site.nodes[0]
     write(new, "plant", [f"net-io,if.name=e{i % 2},host-name=h,id={i} rx=1" for i in range(30)])
     new.stop()

@@ -6,7 +6,7 @@ from datetime import timedelta
 
 import pytest
 
-from harness import ROOT, SEED, must, release_ports, releases, repetitions, reserve_ports
+from harness import ROOT, SEED, must, release_ports, repetitions, reserve_ports
 from harness.postgresql import Postgresql
 from harness.sql_copy import Copy
 
@@ -68,15 +68,6 @@ def test_comparison_with_the_copy_can_fail(copy):
     differs = copy.differs("SELECT count(*) FROM @")
     copy.sql("ROLLBACK")
     assert differs
-
-
-@releases.needs("0.7.0")
-def test_site_of_release_0_7_gives_the_same_rows(server, make_cluster):
-    old = make_cluster(nodes=1, programs=releases.programs("0.7.0")).start()
-    copy = Copy(server.new_database(), old, SEED, 200)
-    assert list(copy.differences(60)) == []
-    must(old.run("write", "--db", "copy", data="t unknown=1\n"))
-    assert copy.sql.value("SELECT count(*) FROM t") == 201
 
 
 RECENT = "time >= '2024-01-01Z' AND time < '2025-01-01Z'"

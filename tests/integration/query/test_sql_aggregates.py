@@ -6,9 +6,8 @@ import re
 
 import pytest
 
-from harness import must, releases
+from harness import must
 from harness.postgresql import Postgresql
-from harness.sql_copy import Copy
 
 START, DEVICES, STEPS = 1711584000, 3, 7200  # Every minute from 2024-03-28, across a clock change in Berlin.
 HOURS = DEVICES * STEPS // 60
@@ -273,13 +272,3 @@ def test_statements_that_exceed_one_request_become_raw_rows(sql):
         query = f"SELECT {FAULTS} FROM @sensor WHERE {condition}"
         assert isinstance(check_equal(sql, query), list)
         assert total(sql.plan(query.replace("@", "")), "Statements") == 1
-
-
-@releases.needs("0.8.1")
-def test_site_of_release_0_8_gives_the_same_rows(server, make_cluster):
-    """It is the oldest that aggregates. Its statements cannot share a snapshot."""
-    old = make_cluster(nodes=1, programs=releases.programs("0.8.1")).start()
-    copy = Copy(server.new_database(), old, 1, 200)
-    queries = [f"SELECT line, {copy.aggregate()}, {copy.aggregate()} FROM @ GROUP BY 1" for _ in range(60)]
-    assert [query for query in queries if copy.differs(query)] == []
-    assert "Rows Received: 200" in copy.sql.plan(f"SELECT count(*) FILTER (WHERE f > 0) FROM {copy.remote}")

@@ -7,7 +7,7 @@ from zoneinfo import ZoneInfo
 
 import pytest
 
-from harness import ROOT, SEED, must, releases
+from harness import ROOT, SEED, must
 from .test_sql import db, server, site  # noqa: F401
 
 MARKER = {"float": "0x7ff0000000000002"}
@@ -137,18 +137,6 @@ def test_role_needs_only_the_columns_that_held_reads(attach, db, server):  # noq
         "SELECT millrace._markers('millrace_public.t', 'wage', '{}', '{}', '-infinity', '-infinity', 'infinity')")
     assert "does not have the columns" in clerk.error("""DECLARE c CURSOR FOR SELECT 1;
         SELECT millrace._periods('c', '{}', 0, 0, now(), now(), false, false, NULL, NULL, NULL)""")
-
-
-@releases.needs("0.11.0")
-def test_site_that_cannot_report_markers_has_periods_and_a_warning(server, make_cluster):  # noqa: F811
-    old, sql = make_cluster(nodes=1, programs=releases.programs("0.11.0")).start(), server.new_database()
-    must(old.run("write", "--db", "old", "--precision", "s", data="t value=1,n=1i 0\nt value=2 10\n"))
-    sql("CALL millrace.attach(%s, 'old')", old.natives())
-    assert sql(periods("held", "value", 5, 20)) == [("1", 5, 10), ("2", 10, 20)]
-    assert "cannot report staleness markers" in sql.warnings()
-    sql("SELECT * FROM generate_series(1, 3) n, millrace.held('t', 'value', NULL, to_timestamp(n), now())")
-    assert sql.warnings().count("WARNING") == 1
-    assert sql(periods("held", "n", 5, 20)) == [("1", 5, 20)] and sql.warnings() == ""
 
 
 # ---- Steps ----

@@ -8,7 +8,7 @@ import time
 
 import pytest
 
-from harness import BIN, must, releases, run, wait_until
+from harness import BIN, must, run, wait_until
 from harness.clocks import DAY, Clocks
 from harness.disks import Disks
 from harness.managed import ManagedSite
@@ -137,39 +137,6 @@ def test_the_queue_survives_a_restart_and_a_node_that_lacks_the_file(make_cluste
         wait_until(lambda: problem(node, "phone"), node.tail)
         must(node.run("webhook", "dismiss", "phone"))
         wait_until(lambda: counts(node, "phone") is None, node.tail)
-
-
-@pytest.mark.extra
-@releases.needs("0.7.0")
-def test_a_queue_that_was_only_in_memory_is_not_lost_in_silence(make_cluster, tmp_path):
-    cluster = make_cluster(nodes=1, shards=1, workers=1, programs=releases.programs("0.7.0")).start()
-    node = cluster.nodes[0]
-    heat(node, brief=20)
-    node.stop()
-    with Hook() as hook:
-        hook.down()
-        node.bin = cluster.bin = BIN
-        node.configure([node], settings=files(tmp_path, phone={"url": hook.url}))
-        node.start()
-        node.wait_ready()
-        heat(node, brief=300)
-        wait_firing(node, "brief")
-        heat(node, brief=20)
-        wait_until(lambda: any("resolved" in path.read_text() for path in node.dir.glob("unsent-*.txt")), node.tail)
-        assert not problem(node, "phone", "webhook_lost")
-        node.kill()
-        listed, = node.dir.glob("unsent-*.txt")
-        assert listed.read_text().count('{alertname="Hot", id="brief"}') == 2
-
-        hook.up()
-        node.start()
-        node.wait_ready()
-        wait_until(lambda: hook.told("brief") == BOTH and listed.name in problem(node, "phone", "webhook_lost"),
-                   node.tail)
-        assert wait_problem(node, "flow_loss", listed.name)["count"] == 2
-        listed.unlink()
-        wait_until(lambda: not problem(node, "phone", "webhook_lost") and not list(node.dir.glob("unsent-*")),
-                   node.tail)
 
 
 def test_the_same_rule_in_two_databases_makes_two_alerts(make_cluster, tmp_path):

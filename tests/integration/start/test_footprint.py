@@ -30,11 +30,10 @@ def test_a_new_node_is_small_and_reports_what_it_writes(make_cluster):
     assert "\nmillrace_disk_written_bytes_per_day " in metrics and "written_bytes_per_day" in node.status()["disk"]
 
 
-@pytest.mark.parametrize("release", [releases.PREVIOUS, releases.param("0.6.0")])
 @pytest.mark.parametrize("origin", ["new", "upgraded"])
-def test_an_earlier_release_and_this_one_continue_each_others_log(make_cluster, release, origin):
-    old = releases.programs(release)
-    site = make_cluster(nodes=1, shards=1, upgraded=True, settings="storage: {seal_bytes: 1MiB}\n")
+def test_the_previous_release_and_this_one_continue_each_others_log(make_cluster, origin):
+    old = releases.programs(releases.PREVIOUS)
+    site = make_cluster(nodes=1, shards=1, settings="storage: {seal_bytes: 1MiB}\n")
     node = site.nodes[0]
     for turn, programs in enumerate((BIN, old, BIN) if origin == "new" else (old, BIN, old)):
         node.bin = programs

@@ -7,7 +7,6 @@ import json
 import subprocess
 
 import pytest
-from harness import releases
 from harness.influxql import last_column
 from harness.link import Link
 from harness.modbus import Devices, Gateway
@@ -182,17 +181,3 @@ def test_a_relay_permits_only_what_the_role_does(make_cluster, tmp_path):
         assert "the admin role" in run("reader", "scrub").stderr
         assert "the admin role" in run("reader", "backup", node.dir, tmp_path / "backup").stderr
         assert ": 3 shards" in must(run("admin", "backup", node.dir, tmp_path / "backup"))
-
-
-@releases.needs("0.6.0")
-@pytest.mark.default_election_timeout
-def test_a_relay_reaches_nodes_of_release_0_6_except_for_a_scrub(make_cluster):
-    with behind_proxies(make_cluster(shards=3, workers=1, upgraded=True)) as site:
-        site.nodes[2].bin = releases.programs("0.6.0")
-        site.start()
-        for link in site.links:
-            link.cut()
-        must(through(site, "write", "-", data=lines("tank")))
-        wait_success(lambda: through(site, "status"))
-        result = through(site, "scrub")
-        assert result.returncode == 1 and "node 3     did not start a scrub" in result.stdout, result

@@ -205,7 +205,6 @@ def test_a_port_has_the_permissions_and_limits_of_its_client(make_cluster):
     send_datagram(site, "127.0.0.1", "m v=-1")
     advice = 'bytes: grant the port permission with "millrace role set udp writer"'
     wait_until(lambda: advice in site.nodes[0].tail(), "not refused")
-    run("cluster", "finalize")
     run("role", "set", "tcp", "writer", "--db", "other")
     with connect(site, "127.0.0.1") as stream:
         stream.sendall(b"m v=-1\n")

@@ -13,18 +13,13 @@ from harness.messages import STORED, Device, Library, aggregate, applied
 pytestmark = pytest.mark.default_election_timeout
 
 PAGE = ROOT / "docs/internals/protocol.md"
-INVALID, BUSY, TYPE_CONFLICT, LIMIT, VERSION, TOO_OLD = 5, 8, 12, 13, 17, 18
+INVALID, BUSY, TYPE_CONFLICT, LIMIT, TOO_OLD = 5, 8, 12, 13, 18
 
 
 @pytest.fixture(scope="module")
 def site(make_shared_cluster):
-    cluster = make_shared_cluster(upgraded=True, settings=(
+    return make_shared_cluster(settings=(
         "limits: {line_bytes: 4KiB, inflight_bytes: 1MiB, body_bytes: 1MiB}\n")).start()
-    with Device(cluster.nodes[0]) as device:
-        wait_until(lambda: device.use("early").code == VERSION, "messages before their level")
-        assert device.write("t f0=1i")[0].retry_ms > 0
-    cluster.finalize()
-    return cluster
 
 
 def numbered(numbers):

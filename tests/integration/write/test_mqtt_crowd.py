@@ -26,7 +26,6 @@ def node(make_shared_cluster, tmp_path_factory):
     node.pki, node.context, node.mqtt = pki, pki.context("reader"), node.native + 4
     configure(node, f"mqtt: {{port: {node.mqtt}}}\n" + settings(pki, node, "demand"))
     cluster.start()
-    must(node.run("cluster", "finalize"))
     must(node.run("role", "set", "reader", "reader"))
     node.token = re.search(r"mrt_\S+", must(node.run("token", "add", "devices", "--role", "writer")))[0]
     return node

@@ -492,17 +492,6 @@ def test_the_permissions_for_a_database_cover_its_kept_messages(make_cluster, tm
     assert run("shop", "write", "--db", "other/_rejected", data='_messages,origin=gateway topic="a"\n').returncode == 1
 
 
-def test_nothing_is_kept_before_the_upgrade_is_finalized(make_cluster, tmp_path):
-    site = start(make_cluster(nodes=1, shards=1, upgraded=True))
-    with Client(port(site.nodes[0])) as client, running(site, tmp_path) as (gateway, device):
-        assert client.publish("a", "{") == BAD_PAYLOAD and device.post("a", "{").code == "4.00"
-        assert "_rejected" not in must(site.run("db", "list"))
-        assert "cluster finalize" in status(site)["last_discard"]["cause"] and "cluster finalize" in gateway.said()
-        site.finalize()
-        assert client.publish("a", "{") == BAD_PAYLOAD and device.post("a", "{").code == "4.00"
-    assert len(kept(site, "plant")) == len(kept(site, "default")) == 1
-
-
 class Messages:
     """Random messages of every format. Each value is a number that occurs nowhere else."""
 

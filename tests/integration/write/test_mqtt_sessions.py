@@ -11,7 +11,7 @@ import time
 
 import pytest
 
-from harness import BIN, cannot_run, mosquitto, mqtt, releases, wait_success, wait_until
+from harness import cannot_run, mosquitto, mqtt, wait_success, wait_until
 from harness.mosquitto import Mosquitto, Nats, brokers_of, section, wait_subscriber
 from harness.problems import listed, wait_healthy, wait_problem
 
@@ -161,15 +161,12 @@ def test_an_unknown_filter_is_a_warning_whose_remedy_removes_it(make_cluster, br
     wait_healthy(node)
 
 
-@releases.needs("0.13.0")
 @only_mosquitto
-def test_the_wider_filter_of_release_0_13_is_replaced(make_cluster, broker):
-    cluster = make_cluster(nodes=1, shards=1, programs=releases.programs("0.13.0")).start()
-    node = subscribe(cluster, hall(broker, "plant/+/temp", "plant/oven/+"))
-    assert node.stop() == 0
+def test_the_wider_filter_that_release_0_13_left_at_the_broker_is_replaced(make_cluster, broker):
+    with mqtt.Client(broker.port, 4, client_id="millrace-test-hall", clean=False) as earlier:
+        earlier.subscribe("plant/+/+", qos=1)
     publish(broker, "plant/press/temp", range(20))
-    node.bin = BIN
-    wait_subscriber(cluster.start(), "hall")
+    node = subscribe(make_cluster(nodes=1, shards=1).start(), hall(broker, "plant/+/temp", "plant/oven/+"))
     wait_unsubscribed(node, broker, "plant/press/force")
     expect_once(node, broker, range(20), "plant/press/temp")
 

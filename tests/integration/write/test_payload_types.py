@@ -21,8 +21,7 @@ def site(make_shared_cluster):
     cluster = make_shared_cluster(nodes=1, shards=1, workers=1)
     node = cluster.nodes[0]
     node.config.write_text(node.config.read_text() + f"mqtt: {{port: {node.native + 4}}}\n")
-    cluster.start().finalize()
-    return cluster
+    return cluster.start()
 
 
 def check(site, table, send):
