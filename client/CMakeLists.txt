@@ -97,6 +97,11 @@ target_link_libraries(uplink_document PUBLIC yaml_files wire base)
 add_folders(monitoring_document common/monitoring)
 target_link_libraries(monitoring_document PUBLIC yaml_files wire base PkgConfig::JANSSON)
 
+# ---- The state of the meta group, for the node and the commands that read its files -------------
+
+add_folders(meta_state common/meta)
+target_link_libraries(meta_state PUBLIC wire block base)
+
 # ---- The HTTP client, for the node and the gateway ----------------------------------------------
 
 add_folders(http_transfer common/http)
@@ -122,7 +127,7 @@ target_link_libraries(millrace_cli_core
 
 # The commands that read a node's files. The library and the other commands know nothing of storage.
 add_folders(millrace_cli_files cli/offline cli/setup)
-target_link_libraries(millrace_cli_files PUBLIC millrace_cli_core storage PRIVATE replication)
+target_link_libraries(millrace_cli_files PUBLIC millrace_cli_core meta_state storage PRIVATE replication)
 if(COVERAGE) # Most of init and join runs in child processes, and _exit() would not write their counts.
     set_source_files_properties(cli/setup/cli_machine.c PROPERTIES COMPILE_DEFINITIONS _exit=exit)
 endif()

@@ -16,7 +16,7 @@
 #ifndef NODE_WORKER_NAMES_BUDGET_H
 #define NODE_WORKER_NAMES_BUDGET_H
 
-#include "node/worker/field_types.h"
+#include "client/common/meta/field_types.h"
 
 struct node;
 

@@ -2,9 +2,9 @@
 
 #include <stdlib.h>
 
+#include "client/common/meta/schema_map.h"
 #include "node/worker/names_budget.h"
 #include "node/worker/node.h"
-#include "node/worker/schema_map.h"
 #include "storage/base/metric.h"
 
 /* The cost of one unit of each amount in `struct field_totals`. */

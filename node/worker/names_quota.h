@@ -11,7 +11,7 @@
 #ifndef NODE_WORKER_NAMES_QUOTA_H
 #define NODE_WORKER_NAMES_QUOTA_H
 
-#include "node/worker/field_types.h"
+#include "client/common/meta/field_types.h"
 #include "storage/base/quota.h"
 
 struct node;

@@ -9,12 +9,12 @@
  * and JSON output must be valid UTF-8. Input that begins with TZif is also parsed as a time zone
  * file.
  */
+#include "client/common/meta/rollup_list.h"
 #include "client/common/protocol/frame.h"
 #include "client/common/protocol/level.h"
 #include "node/query/core/job.h"
 #include "node/query/influxql/influxql.h"
 #include "node/query/influxql/output/influxql_text.h"
-#include "node/rollups/state/rollup_list.h"
 #include "storage/base/check.h"
 #include "storage/block/mark_request.h"
 #include "storage/block/tombstone.h"

@@ -5,7 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "node/cluster/meta/meta.h"
+#include "client/common/meta/meta_state.h"
 #include "storage/base/check.h"
 #include "storage/base/crc32c.h"
 

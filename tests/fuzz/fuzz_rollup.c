@@ -3,7 +3,7 @@
  * their mark. An accepted change must be applicable, and whatever is encoded again must be
  * accepted.
  */
-#include "node/rollups/state/rollup_list.h"
+#include "client/common/meta/rollup_list.h"
 #include "node/rollups/state/rollup_state.h"
 #include "storage/base/check.h"
 

@@ -53,6 +53,8 @@ SUBJECTS = {
     "client/cli/site": "operate/config operate/monitor operate/safe_changes operate/stored_settings query/webhooks",
     "client/cli/sql": "query/sql_command query/sql_refresh",
     "client/common": "operate/config operate/problems write/import write/line_ports write/prometheus",
+    "client/common/meta": "concepts/names concepts/policies concepts/types operate/backup operate/drop_numbers "
+                          "query/rollups",
     "client/common/monitoring": "clients/problem_readers operate/gateway_flows operate/monitor operate/outages "
                                 "operate/problems operate/week",
     "client/common/net": "operate/certificates operate/managed operate/revocations operate/tls* start/one_address",

@@ -4,10 +4,10 @@
 #include <stdlib.h>
 
 #include "client/common/formats/line_protocol.h"
+#include "client/common/meta/rollup_list.h"
 #include "client/common/protocol/frame.h"
 #include "client/common/protocol/level.h"
 #include "node/query/executor/metric_index.h"
-#include "node/rollups/state/rollup_list.h"
 #include "storage/aggregate/aggregate.h"
 #include "storage/base/check.h"
 #include "storage/block/block_builder.h"

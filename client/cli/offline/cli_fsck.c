@@ -128,11 +128,8 @@ static void check_epoch(void)
 
 static void check_schema(void)
 {
-    struct reader reader;
-    uint8_t *bytes;
-    size_t size;
-    enum err err = twin_load(fsck.disk, fsck.dir, META_FILE, META_FILE_MAX, cli_part_check_meta,
-                             &bytes, &size);
+    struct meta_state state;
+    enum err err = meta_state_load(fsck.disk, fsck.dir, &state);
 
     if (err == ERR_NOT_FOUND)
         return; /* Nothing was saved yet, so the log has everything. */
@@ -141,16 +138,11 @@ static void check_schema(void)
         fsck.schema_damaged = true;
         return;
     }
-    reader = reader_on(bytes, size);
-    (void)reader_take(&reader, META_INDEX_AT);
-    fsck.schema_index = reader_u64(&reader);
-    if (cli_part_get_map(bytes, size, &fsck.map) != ERR_OK) {
-        damage_report_error(&fsck.printer.sink, NULL);
-        fsck.map.version = 0;
-    }
-    free(bytes);
+    fsck.schema_index = state.applied;
+    fsck.map = state.site;
+    meta_state_fini(&state);
     /* The next start would mend one bad copy. It is reported all the same. */
-    if (twin_verify(fsck.disk, fsck.dir, META_FILE, META_FILE_MAX, cli_part_check_meta) != ERR_OK)
+    if (twin_verify(fsck.disk, fsck.dir, META_FILE, META_FILE_MAX, meta_check) != ERR_OK)
         damage_report_error(&fsck.printer.sink, NULL);
 }
 

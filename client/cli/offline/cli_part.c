@@ -11,48 +11,23 @@
 #include "client/cli/offline/cli_damage.h"
 #include "client/cli/offline/cli_fsck.h"
 #include "client/common/protocol/config_wire.h"
+#include "client/common/protocol/level.h"
 #include "replication/log/log.h"
 #include "replication/log/log_format.h"
-#include "storage/base/crc32c.h"
 #include "storage/base/types.h"
 #include "storage/block/entry.h"
 #include "storage/disk/dry_disk.h"
-#include "storage/disk/meta_format.h"
-#include "storage/disk/twin.h"
 
 /* ---- The map ------------------------------------------------------------------------------- */
 
-enum err cli_part_check_meta(const void *bytes, size_t size)
+enum err cli_part_load_meta(const struct disk *disk, const char *dir, struct meta_state *ret_state)
 {
-    struct reader reader = reader_on(bytes, size);
-    uint32_t magic = reader_u32(&reader), crc = reader_u32(&reader);
-    uint32_t version = reader_u32(&reader);
+    enum err err = meta_state_load(disk, dir, ret_state);
 
-    if (size < META_HEADER_SIZE || magic != META_MAGIC ||
-        crc != crc32c(0, (const uint8_t *)bytes + 8, size - 8))
-        return err_set(ERR_CORRUPT, "%zu bytes with a wrong checksum", size);
-    if (version < META_VERSION_1 || version > META_VERSION)
-        return err_set(ERR_VERSION,
-                       "format version %" PRIu32 " is not supported; this program reads version %d",
-                       version, (int)META_VERSION);
+    if (err != ERR_NOT_FOUND)
+        return err;
+    *ret_state = (struct meta_state){.level = LEVEL_FIRST};
     return ERR_OK;
-}
-
-enum err cli_part_get_map(const void *bytes, size_t size, struct site_map *ret_map)
-{
-    struct reader reader = reader_on(bytes, size);
-    struct slice map;
-
-    memset(ret_map, 0, sizeof *ret_map);
-    (void)reader_u64(&reader); /* The magic number and the checksum. */
-    if (reader_u32(&reader) <= META_VERSION_5)
-        return ERR_OK;
-    (void)reader_u64(&reader); /* The log index. */
-    (void)reader_u32(&reader); /* The feature level. */
-    map = reader_slice(&reader, SITE_MAP_SIZE_MAX);
-    if (reader.bad)
-        return err_set(ERR_CORRUPT, "the site map in " META_FILE " is cut off");
-    return map.size == 0 ? ERR_OK : site_map_decode(map.data, map.size, ret_map);
 }
 
 static bool mentions(const struct buf *text, const char *word)
@@ -60,50 +35,27 @@ static bool mentions(const struct buf *text, const char *word)
     return memmem(text->bytes, text->size, word, strlen(word)) != NULL;
 }
 
-/* The documents follow the map. Returns false if the format has none, or they cannot be read. */
-static bool get_documents(const void *bytes, size_t size, struct documents *ret_documents)
+static bool stores_servers(const struct documents *documents)
 {
-    struct reader reader = reader_on(bytes, size);
-
-    (void)reader_u64(&reader); /* The magic number and the checksum. */
-    if (reader_u32(&reader) <= META_VERSION_7)
-        return false;
-    (void)reader_u64(&reader); /* The log index. */
-    (void)reader_u32(&reader); /* The feature level. */
-    (void)reader_slice(&reader, SITE_MAP_SIZE_MAX);
-    return documents_get(reader_slice(&reader, META_FILE_MAX), ret_documents) == ERR_OK;
-}
-
-static bool stores_servers(const void *bytes, size_t size)
-{
-    struct documents documents;
-    const struct document *settings;
+    const struct document *settings = documents_find(documents, slice_from_text(DOCUMENT_SETTINGS));
     uint32_t webhooks;
-    bool found;
 
-    if (!get_documents(bytes, size, &documents))
-        return false;
-    settings = documents_find(&documents, slice_from_text(DOCUMENT_SETTINGS));
-    found = settings != NULL &&
-            (mentions(settings->body, "brokers") || mentions(settings->body, "alertmanager"));
-    (void)documents_with_prefix(&documents, CONFIG_WEBHOOKS, &webhooks);
-    documents_fini(&documents);
-    return found || webhooks > 0;
+    (void)documents_with_prefix(documents, CONFIG_WEBHOOKS, &webhooks);
+    return webhooks > 0 || (settings != NULL && (mentions(settings->body, "brokers") ||
+                                                 mentions(settings->body, "alertmanager")));
 }
 
 static enum err load_map(const struct disk *disk, struct cli_part *part)
 {
-    uint8_t *bytes;
-    size_t size;
-    enum err err =
-        twin_load(disk, part->dir, META_FILE, META_FILE_MAX, cli_part_check_meta, &bytes, &size);
+    struct meta_state state;
+    enum err err = cli_part_load_meta(disk, part->dir, &state);
 
     if (err != ERR_OK)
-        return err == ERR_NOT_FOUND ? ERR_OK : err; /* The log has everything. */
-    err = cli_part_get_map(bytes, size, &part->map);
-    part->stores_servers = err == ERR_OK && stores_servers(bytes, size);
-    free(bytes);
-    return err;
+        return err;
+    part->map = state.site;
+    part->stores_servers = stores_servers(&state.documents);
+    meta_state_fini(&state);
+    return ERR_OK;
 }
 
 struct map_search {
@@ -205,23 +157,17 @@ struct body_search {
 
 static enum err find_saved_body(const char *dir, const struct body_search *search)
 {
+    const struct document *found;
+    struct meta_state state;
     struct dry_disk dry;
-    struct documents documents;
-    uint8_t *bytes;
-    size_t size;
-    enum err err = twin_load(dry_disk_init(&dry, disk_system()), dir, META_FILE, META_FILE_MAX,
-                             cli_part_check_meta, &bytes, &size);
+    enum err err = cli_part_load_meta(dry_disk_init(&dry, disk_system()), dir, &state);
 
     if (err != ERR_OK)
-        return err == ERR_NOT_FOUND ? ERR_OK : err;
-    if (get_documents(bytes, size, &documents)) {
-        const struct document *found = documents_find(&documents, slice_from_text(search->name));
-
-        if (found != NULL)
-            search->each(search->arg, document_body(found));
-        documents_fini(&documents);
-    }
-    free(bytes);
+        return err;
+    found = documents_find(&state.documents, slice_from_text(search->name));
+    if (found != NULL)
+        search->each(search->arg, document_body(found));
+    meta_state_fini(&state);
     return ERR_OK;
 }
 

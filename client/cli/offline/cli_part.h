@@ -12,6 +12,7 @@
 
 #include <jansson.h>
 
+#include "client/common/meta/meta_state.h"
 #include "client/common/protocol/site_recovery.h"
 
 struct cli_part {
@@ -51,9 +52,8 @@ MUST_CHECK enum err cli_part_each_body(const char *dir, const char *name,
 /** Whether a directory has a file or directory of this name. */
 bool cli_part_has_name(const char *dir, const char *name);
 
-/** Check the bytes of meta.mrc, for twin_load(). ERR_CORRUPT, ERR_VERSION. */
-MUST_CHECK enum err cli_part_check_meta(const void *bytes, size_t size);
-/** The map in bytes that have passed that check. Errors as site_map_decode(). */
-MUST_CHECK enum err cli_part_get_map(const void *bytes, size_t size, struct site_map *ret_map);
+/** As meta_state_load(). Without the file, the state is the one before the first log entry. */
+MUST_CHECK enum err cli_part_load_meta(const struct disk *disk, const char *dir,
+                                       struct meta_state *ret_state);
 
 #endif

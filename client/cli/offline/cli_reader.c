@@ -43,7 +43,7 @@ struct cli_reader {
     const struct disk *disk;
     struct cli_part part;
     struct cli_fsck_log log;
-    struct cli_schema schema;
+    struct meta_state schema;
     struct policy_storage storage; /* The name under which the database's rows are stored. */
     uint64_t drop;                 /* The meta group's index of the last drop of that name. */
     uint32_t shard_count;
@@ -195,7 +195,7 @@ static void close_backup(struct cli_reader *reader)
 {
     for (uint32_t shard = 0; shard < reader->shard_count; shard++)
         store_close(reader->stores[shard]);
-    cli_schema_fini(&reader->schema);
+    meta_state_fini(&reader->schema);
     cli_fsck_log_fini(&reader->log);
     if (reader->lock_fd >= 0)
         (void)close(reader->lock_fd);
@@ -215,11 +215,11 @@ static enum err open_backup(const char *dir, const char *database, struct cli_re
     if (err == ERR_OK)
         err = cli_part_open(dir, &reader->part);
     if (err == ERR_OK)
-        err = cli_schema_load(&reader->schema, reader->disk, dir);
+        err = cli_part_load_meta(reader->disk, dir, &reader->schema);
     if (err == ERR_OK)
         err = replay(reader);
     if (err == ERR_OK)
-        err = cli_schema_resolve(&reader->schema, slice_from_text(database), &reader->storage,
+        err = cli_schema_resolve(&reader->schema.map, slice_from_text(database), &reader->storage,
                                  &reader->drop);
     if (err != ERR_OK) {
         close_backup(reader);

@@ -5,13 +5,13 @@
 #include <string.h>
 
 #include "client/cli/common/cli.h"
-#include "client/cli/offline/cli_part.h"
+#include "client/common/meta/meta_state.h"
 #include "client/common/protocol/documents.h"
 #include "client/common/protocol/message.h"
 #include "client/common/protocol/policy.h"
+#include "client/common/protocol/site_recovery.h"
 #include "storage/base/audit_key.h"
 #include "storage/base/buf.h"
-#include "storage/base/crc32c.h"
 #include "storage/base/integers.h"
 #include "storage/block/entry.h"
 #include "storage/disk/dry_disk.h"
@@ -187,20 +187,26 @@ void cli_split_meta_report(const struct cli_split_meta *meta)
 
 /* ---- Maps ---------------------------------------------------------------------------------- */
 
+static enum err split_map(const struct cli_split_meta *meta, struct site_map *map)
+{
+    if (map->group_count != meta->shards + 1)
+        return err_set(ERR_CORRUPT,
+                       "the backup has site maps of %" PRIu32 " and %" PRIu32 " shards",
+                       meta->shards, map->group_count - 1);
+    site_recovery_split_map(map, meta->factor);
+    return ERR_OK;
+}
+
 static enum err put_map(const struct cli_split_meta *meta, struct slice bytes, struct bytes *out)
 {
     struct site_map map;
     enum err err = site_map_decode(bytes.data, bytes.size, &map);
 
-    if (err != ERR_OK)
-        return err;
-    if (map.group_count != meta->shards + 1)
-        return err_set(ERR_CORRUPT,
-                       "the backup has site maps of %" PRIu32 " and %" PRIu32 " shards",
-                       meta->shards, map.group_count - 1);
-    site_recovery_split_map(&map, meta->factor);
-    site_map_encode(&map, out);
-    return ERR_OK;
+    if (err == ERR_OK)
+        err = split_map(meta, &map);
+    if (err == ERR_OK)
+        site_map_encode(&map, out);
+    return err;
 }
 
 /* Append the bytes from `start` to the end of the reader. It stands at a string that is empty or
@@ -226,79 +232,33 @@ static enum err put_around_map(const struct cli_split_meta *meta, const void *st
 
 /* ---- meta.mrc ------------------------------------------------------------------------------ */
 
-/* The reader stands at the list of databases, within meta->file. */
-static enum err edit_databases(struct cli_split_meta *meta, struct reader reader, uint32_t version)
+enum err cli_split_meta_adapt(struct cli_split_meta *meta, struct meta_state *state)
 {
-    enum err err = ERR_OK;
+    enum err err = state->site.version != 0 ? split_map(meta, &state->site) : ERR_OK;
 
-    for (uint32_t left = reader_u32(&reader); left > 0 && err == ERR_OK && !reader.bad; left--) {
-        struct slice name = reader_slice(&reader, NAME_SIZE_MAX);
-        struct policy_state policies;
-        uint64_t limits[2];
-        size_t at;
-        bool is_dropped;
+    for (uint32_t i = 0; i < state->map.database_count && err == ERR_OK; i++) {
+        struct schema_database *database = &state->map.databases[i];
 
-        (void)reader_u64(&reader); /* The retention. */
-        at = (size_t)(reader.at - meta->file.data);
-        limits[0] = reader_u64(&reader);
-        limits[1] = reader_u64(&reader);
-        (void)reader_u64(&reader); /* The last drop. */
-        is_dropped = reader_bool(&reader);
-        if (version >= META_VERSION_5)
-            policy_get(&reader, &policies);
-        if (reader.bad || is_dropped)
-            continue;
-        err = raise_limits(meta, name, &limits[0], &limits[1]);
-        memcpy(meta->file.data + at, limits, sizeof limits);
+        if (!database->dropped)
+            err = raise_limits(meta, slice_from_text(database->name), &database->retention_bytes,
+                               &database->series_max);
     }
-    return reader.bad ? err_set(ERR_CORRUPT, "the databases in " META_FILE " are corrupt") : err;
-}
-
-enum err cli_split_meta_decode(struct cli_split_meta *meta, const uint8_t *bytes, size_t size)
-{
-    struct reader reader = reader_on(bytes, size);
-    struct bytes *file = &meta->file;
-    uint32_t version, crc;
-    size_t rest;
-    enum err err = ERR_OK;
-
-    (void)reader_u64(&reader); /* The magic number and the checksum. */
-    version = reader_u32(&reader);
-    (void)reader_u64(&reader); /* The log index. */
-    if (version > META_VERSION_1)
-        (void)reader_u32(&reader); /* The feature level. */
-    if (reader.bad)
-        return err_set(ERR_CORRUPT, META_FILE " is cut off");
-    if (version >= META_VERSION_6)
-        err = put_around_map(meta, bytes, &reader, file);
-    else
-        bytes_put(file, bytes, size);
-    if (err != ERR_OK || file->failed)
-        return err != ERR_OK ? err : no_memory();
-    /* Skip the documents, the continuous queries and the registry. */
-    for (int i = (version >= META_VERSION_8) + (version >= META_VERSION_ROLLUPS) +
-                 (version >= META_VERSION_7);
-         i > 0; i--)
-        (void)reader_slice(&reader, META_FILE_MAX);
-    rest = reader_left(&reader);
-    err = edit_databases(meta, reader_on(file->data + file->size - rest, rest), version);
-    crc = crc32c(0, file->data + 8, file->size - 8);
-    memcpy(file->data + 4, &crc, sizeof crc);
-    return err;
+    if (err != ERR_OK)
+        return err;
+    meta_encode(state, &meta->file);
+    return meta->file.failed ? no_memory() : ERR_OK;
 }
 
 enum err cli_split_meta_load(struct cli_split_meta *meta, const char *dir)
 {
+    struct meta_state state;
     struct dry_disk dry;
-    uint8_t *bytes;
-    size_t size;
-    enum err err = twin_load(dry_disk_init(&dry, disk_system()), dir, META_FILE, META_FILE_MAX,
-                             cli_part_check_meta, &bytes, &size);
+    enum err err = meta_state_load(dry_disk_init(&dry, disk_system()), dir, &state);
 
     if (err != ERR_OK)
         return err == ERR_NOT_FOUND ? ERR_OK : err; /* The log has everything. */
-    err = cli_split_meta_decode(meta, bytes, size);
-    free(bytes);
+    err = cli_split_meta_adapt(meta, &state);
+    meta_state_fini(&state);
     return err;
 }
 

@@ -17,6 +17,7 @@
 #include "storage/split/split.h"
 
 struct buf;
+struct meta_state;
 
 /** Set the first three members, and zero the others. */
 struct cli_split_meta {
@@ -43,9 +44,8 @@ uint64_t cli_split_meta_series(const struct cli_split_meta *meta, struct slice n
 
 /** Read and adapt the meta.mrc of a backup. ERR_CORRUPT, ERR_VERSION, ERR_IO, ERR_NO_MEMORY. */
 MUST_CHECK enum err cli_split_meta_load(struct cli_split_meta *meta, const char *dir);
-/** The same for its untrusted bytes. Their checksum is not verified. */
-MUST_CHECK enum err cli_split_meta_decode(struct cli_split_meta *meta, const uint8_t *bytes,
-                                          size_t size);
+/** The same for its decoded state, which is changed. */
+MUST_CHECK enum err cli_split_meta_adapt(struct cli_split_meta *meta, struct meta_state *state);
 /** Then adapt each entry of the log, as cli_copy.edit_meta. ERR_CORRUPT, ERR_VERSION, ERR_INVALID,
  * ERR_NO_MEMORY. */
 MUST_CHECK enum err cli_split_meta_edit(void *meta, struct buf **command);

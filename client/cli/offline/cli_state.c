@@ -9,13 +9,10 @@
 #include "client/cli/offline/cli_fsck.h"
 #include "client/cli/offline/cli_part.h"
 #include "client/common/protocol/level.h"
-#include "client/common/protocol/policy.h"
 #include "replication/log/log.h"
 #include "replication/log/log_format.h"
 #include "storage/base/clk.h"
 #include "storage/disk/dry_disk.h"
-#include "storage/disk/meta_format.h"
-#include "storage/disk/twin.h"
 
 void cli_state_fini(struct cli_state *state)
 {
@@ -32,62 +29,21 @@ bool cli_state_is_later(const struct cli_state *a, const struct cli_state *b)
 
 /* ---- The saved state ------------------------------------------------------------------------- */
 
-/* The clients come last, and the lists before them have no sizes. */
-static void skip_schema(struct reader *reader, uint32_t version)
-{
-    struct policy_state policies;
-
-    for (uint32_t left = reader_u32(reader); left > 0 && !reader->bad; left--) {
-        (void)reader_slice(reader, NAME_SIZE_MAX);
-        (void)reader_take(reader, 4 * sizeof(uint64_t) + 1); /* Its limits, and its last drop. */
-        if (version >= META_VERSION_5)
-            policy_get(reader, &policies);
-    }
-    for (uint32_t left = reader_u32(reader); left > 0 && !reader->bad; left--) {
-        (void)reader_slice(reader, KEY_SIZE_MAX);
-        (void)reader_slice(reader, NAME_SIZE_MAX);
-        (void)reader_u8(reader); /* The field's type. */
-    }
-}
-
-enum err cli_state_decode(struct slice bytes, struct cli_state *state)
-{
-    struct reader reader = reader_on(bytes.data, bytes.size);
-    enum err err = ERR_OK;
-    uint32_t version;
-
-    (void)reader_u64(&reader); /* The magic number and the checksum. */
-    version = reader_u32(&reader);
-    state->saved = reader_u64(&reader);
-    state->level = version == META_VERSION_1 ? LEVEL_FIRST : reader_u32(&reader);
-    if (version >= META_VERSION_6)
-        (void)reader_slice(&reader, SITE_MAP_SIZE_MAX);
-    if (version >= META_VERSION_8)
-        err = documents_get(reader_slice(&reader, META_FILE_MAX), &state->documents);
-    if (version >= META_VERSION_ROLLUPS)
-        (void)reader_slice(&reader, META_FILE_MAX); /* The continuous queries. */
-    if (version >= META_VERSION_7)
-        (void)reader_slice(&reader, META_FILE_MAX); /* The registry of uplinks. */
-    skip_schema(&reader, version);
-    if (err == ERR_OK && !reader.bad && reader_left(&reader) > 0)
-        err = access_get(&reader, &state->access);
-    if (err == ERR_OK && !reader_done(&reader))
-        return err_set(ERR_CORRUPT, "the contents of " META_FILE " do not match its size");
-    return err;
-}
-
 static enum err load_saved(const struct disk *disk, const char *dir, struct cli_state *state)
 {
-    uint8_t *bytes;
-    size_t size;
-    enum err err =
-        twin_load(disk, dir, META_FILE, META_FILE_MAX, cli_part_check_meta, &bytes, &size);
+    struct meta_state saved;
+    enum err err = cli_part_load_meta(disk, dir, &saved);
 
     if (err != ERR_OK)
-        return err == ERR_NOT_FOUND ? ERR_OK : err; /* The log has everything. */
-    err = cli_state_decode((struct slice){(const char *)bytes, size}, state);
-    free(bytes);
-    return err;
+        return err;
+    *state = (struct cli_state){.level = saved.level,
+                                .access = saved.access,
+                                .documents = saved.documents,
+                                .saved = saved.applied};
+    saved.access = (struct access){0};
+    saved.documents = (struct documents){0};
+    meta_state_fini(&saved);
+    return ERR_OK;
 }
 
 /* ---- Entries --------------------------------------------------------------------------------- */
@@ -240,15 +196,16 @@ int64_t cli_state_written_s(const char *data_dir)
 
 enum err cli_state_load(const char *dir, bool may_be_cut, struct cli_state *ret_state)
 {
-    struct cli_state state = {.level = LEVEL_FIRST};
+    struct cli_state state = {0};
     struct dry_disk dry;
     const struct disk *disk = dry_disk_init(&dry, disk_system());
     char log[PATH_MAX];
     enum err err = load_saved(disk, dir, &state);
 
+    if (err != ERR_OK)
+        return err;
     (void)snprintf(log, sizeof log, "%s/log", dir);
-    if (err == ERR_OK)
-        err = replay(disk, log, may_be_cut, &state);
+    err = replay(disk, log, may_be_cut, &state);
     if (err != ERR_OK) {
         cli_state_fini(&state);
         return err_wrap(err, "%s", dir);

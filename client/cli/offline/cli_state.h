@@ -32,9 +32,6 @@ void cli_state_fini(struct cli_state *state);
 /** The Unix time at which a directory's log was last written; 0 if that is unknown. */
 int64_t cli_state_written_s(const char *data_dir);
 
-/** Decode the untrusted bytes of meta.mrc into an empty state, which then needs cli_state_fini()
- * in any case. The checksum is not verified. ERR_CORRUPT, ERR_NO_MEMORY. */
-MUST_CHECK enum err cli_state_decode(struct slice bytes, struct cli_state *state);
 /** Apply the body of an entry. One that is impossible has no effect, as on a node. ERR_CORRUPT,
  * ERR_INVALID, ERR_NO_MEMORY. */
 MUST_CHECK enum err cli_state_apply(struct cli_state *state, enum entry_kind kind,

@@ -31,13 +31,9 @@
 #ifndef NODE_CLUSTER_META_META_H
 #define NODE_CLUSTER_META_META_H
 
-#include "client/common/protocol/access.h"
-#include "client/common/protocol/documents.h"
+#include "client/common/meta/meta_state.h"
 #include "client/common/protocol/message.h"
-#include "client/common/protocol/registry.h"
-#include "client/common/protocol/site_map.h"
 #include "node/worker/router_request.h"
-#include "node/worker/schema_map.h"
 #include "storage/base/buf.h"
 #include "storage/disk/file.h"
 
@@ -48,19 +44,6 @@ struct replica;
 /* The other nodes apply a decision with the leader's next heartbeat. So an order is answered
  * this much later, and its sender then finds the change on every node. */
 enum { META_SPREAD_MS = 200 };
-
-/** What follows from the group's log. */
-struct meta_state {
-    uint64_t applied; /* Index of the last entry that was applied. */
-    uint32_t level;   /* Of the site (client/common/protocol/level.h). */
-    struct schema_map map;
-    struct access access;
-    struct site_map site; /* Its version is 0 until the site has a map. */
-    struct bytes rollups; /* The continuous queries (node/rollups/state/rollup_list.h). */
-    struct registry registry;
-    struct documents documents;
-};
-void meta_state_fini(struct meta_state *state);
 
 /** For replica_new(). */
 extern const struct replica_ops meta_replica_ops;
@@ -109,11 +92,5 @@ void meta_save_again(struct meta *meta);
  * thread, while the replica is stopped. ERR_CORRUPT; ERR_INVALID: it covers another index;
  * ERR_IO, ERR_DISK_FULL, ERR_NO_MEMORY. */
 MUST_CHECK enum err meta_install(const struct node *node, struct slice state, uint64_t index);
-
-/** Check that these bytes are a complete saved state. ERR_CORRUPT. */
-MUST_CHECK enum err meta_check(const void *bytes, size_t size);
-/** Encode the saved state, and decode it. ERR_CORRUPT; ERR_VERSION: this program is too old. */
-void meta_encode(const struct meta_state *state, struct bytes *out);
-MUST_CHECK enum err meta_decode(const void *bytes, size_t size, struct meta_state *ret_state);
 
 #endif

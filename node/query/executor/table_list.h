@@ -13,8 +13,8 @@
 #ifndef NODE_QUERY_EXECUTOR_TABLE_LIST_H
 #define NODE_QUERY_EXECUTOR_TABLE_LIST_H
 
+#include "client/common/meta/schema_map.h"
 #include "node/query/core/job.h"
-#include "node/worker/schema_map.h"
 
 struct table_list;
 

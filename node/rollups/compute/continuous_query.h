@@ -15,8 +15,8 @@
 #ifndef NODE_ROLLUPS_COMPUTE_CONTINUOUS_QUERY_H
 #define NODE_ROLLUPS_COMPUTE_CONTINUOUS_QUERY_H
 
+#include "client/common/meta/rollup_list.h"
 #include "node/query/influxql/plan/influxql_plan.h"
-#include "node/rollups/state/rollup_list.h"
 
 /** One table or regular expression after FROM, in the query or in a subquery. */
 struct continuous_query_source {

@@ -2,7 +2,7 @@
 
 #include <assert.h>
 
-#include "node/rollups/state/rollup_list.h"
+#include "client/common/meta/rollup_list.h"
 #include "storage/base/check.h"
 
 /* Upper bounds in bytes, for the latest version. */

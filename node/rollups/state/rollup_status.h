@@ -8,7 +8,7 @@
 #ifndef NODE_ROLLUPS_STATE_ROLLUP_STATUS_H
 #define NODE_ROLLUPS_STATE_ROLLUP_STATUS_H
 
-#include "node/rollups/state/rollup_list.h"
+#include "client/common/meta/rollup_list.h"
 #include "node/rollups/state/rollup_state.h"
 
 struct rollup_status {

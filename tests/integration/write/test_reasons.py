@@ -12,7 +12,7 @@ from harness import ROOT, TIMEOUT, frames, must, wait_until
 SOURCES = [
     ("would exceed", "node/cluster/meta/meta.c", "HTTP uplinks before 0.9.0"),
     ("has reached", "node/cluster/meta/meta_database.c", "HTTP uplinks before 0.9.0"),
-    ("has reached", "node/worker/schema_map.c", "HTTP uplinks before 0.9.0"),
+    ("has reached", "client/common/meta/schema_map.c", "HTTP uplinks before 0.9.0"),
     ("their quota", "node/worker/names_quota.c", "HTTP uplinks before 0.9.0"),
     ("belongs to client", "storage/snapshot/marks.c", "the export to Parquet before 0.9.0"),
     ("port requires TLS", "client/common/net/conn_tls.c", "the PostgreSQL extension before 0.9.0"),

@@ -3,9 +3,8 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "client/cli/offline/cli_part.h"
 #include "client/cli/offline/cli_split_meta.h"
-#include "client/cli/offline/cli_state.h"
+#include "client/common/meta/meta_state.h"
 #include "client/common/protocol/message.h"
 #include "client/common/protocol/policy.h"
 #include "storage/base/audit_key.h"
@@ -86,26 +85,26 @@ Test(cli_split_meta, an_entry_keeps_the_mark_of_its_policy)
 
 static void check_file(const char *name)
 {
-    static struct site_map before, after;
-    struct cli_state state = {0};
+    static struct meta_state state;
+    static struct site_map before;
     char path[512];
     uint8_t *bytes;
     size_t size;
 
     (void)snprintf(path, sizeof path, GOLDEN_DIR "/%s", name);
     cr_assert_eq(disk_read_all(disk_system(), path, 1 << 20, &bytes, &size), ERR_OK, "%s", path);
-    cr_assert_eq(cli_part_get_map(bytes, size, &before), ERR_OK);
+    cr_assert_eq(meta_decode(bytes, size, &state), ERR_OK);
+    before = state.site;
     cr_assert_gt(before.group_count, 1, "%s", name);
     cli_split_meta_fini(&meta);
     meta = (struct cli_split_meta){.shards = before.group_count - 1, .factor = 3};
-    cr_assert_eq(cli_split_meta_decode(&meta, bytes, size), ERR_OK, "%s", err_detail());
-    cr_assert_eq(cli_part_check_meta(meta.file.data, meta.file.size), ERR_OK);
-    cr_assert_eq(cli_state_decode(bytes_slice(&meta.file), &state), ERR_OK, "%s", err_detail());
-    cr_assert_eq(cli_part_get_map(meta.file.data, meta.file.size, &after), ERR_OK);
-    cr_assert_eq(after.group_count, 3 * meta.shards + 1);
+    cr_assert_eq(cli_split_meta_adapt(&meta, &state), ERR_OK, "%s", err_detail());
+    meta_state_fini(&state);
+    cr_assert_eq(meta_decode(meta.file.data, meta.file.size, &state), ERR_OK, "%s", err_detail());
+    cr_assert_eq(state.site.group_count, 3 * meta.shards + 1);
     for (uint32_t shard = 0; shard < 3 * meta.shards; shard++)
-        cr_assert_eq(after.groups[shard + 1].voters, before.groups[shard / 3 + 1].voters);
-    cli_state_fini(&state);
+        cr_assert_eq(state.site.groups[shard + 1].voters, before.groups[shard / 3 + 1].voters);
+    meta_state_fini(&state);
     free(bytes);
 }
 

@@ -1,46 +1,6 @@
 #include "client/cli/offline/cli_state.h"
 
 #include <criterion/criterion.h>
-#include <stdio.h>
-#include <stdlib.h>
-
-#include "storage/disk/file.h"
-#include "storage/disk/meta_format.h"
-
-static uint32_t count_clients(const char *name)
-{
-    struct cli_state state = {0};
-    char path[512];
-    uint8_t *bytes;
-    uint32_t count;
-    size_t size;
-
-    (void)snprintf(path, sizeof path, GOLDEN_DIR "/%s.bin", name);
-    cr_assert_eq(disk_read_all(disk_system(), path, META_FILE_MAX, &bytes, &size), ERR_OK, "%s",
-                 path);
-    cr_assert_eq(cli_state_decode((struct slice){(const char *)bytes, size - 1}, &state),
-                 ERR_CORRUPT);
-    cli_state_fini(&state);
-    cr_assert_eq(cli_state_decode((struct slice){(const char *)bytes, size}, &state), ERR_OK,
-                 "%s: %s", name, err_detail());
-    count = state.access.count;
-    cli_state_fini(&state);
-    free(bytes);
-    return count;
-}
-
-/* A new version of the node's file must not leave a restore unable to read it. */
-Test(cli_state, every_version_of_the_saved_state_is_read_to_its_end)
-{
-    for (int version = META_VERSION_1; version <= META_VERSION; version++) {
-        char name[32];
-
-        (void)snprintf(name, sizeof name, "meta_v%d", version);
-        (void)count_clients(name);
-    }
-    cr_assert_gt(count_clients("meta_v3_clients"), 0);
-    cr_assert_gt(count_clients("meta_v9"), 0);
-}
 
 static void apply_change(struct cli_state *state, uint64_t base, const char *dropped)
 {

@@ -1,7 +1,7 @@
 /* Continuous queries in the meta group: what the log decides, and what is saved. */
+#include "client/common/meta/rollup_list.h"
 #include "client/common/protocol/frame.h"
 #include "client/common/protocol/level.h"
-#include "node/rollups/state/rollup_list.h"
 #include "tests/unit/node/cluster/meta/meta_fake.h"
 
 static struct slice list(void)

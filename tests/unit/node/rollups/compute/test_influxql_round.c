@@ -8,13 +8,13 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "client/common/meta/rollup_list.h"
 #include "client/common/protocol/level.h"
 #include "node/query/influxql/influxql.h"
 #include "node/query/influxql/output/influxql_text.h"
 #include "node/rollups/compute/influxql_round.h"
 #include "node/rollups/compute/influxql_survey.h"
 #include "node/rollups/compute/influxql_sweep.h"
-#include "node/rollups/state/rollup_list.h"
 #include "tests/support/query_rig.h"
 #include "tests/support/seed.h"
 

@@ -2,7 +2,7 @@
 #include <criterion/criterion.h>
 #include <stdlib.h>
 
-#include "node/rollups/state/rollup_list.h"
+#include "client/common/meta/rollup_list.h"
 #include "node/rollups/state/rollup_state.h"
 #include "storage/disk/file.h"
 

@@ -1,4 +1,4 @@
-#include "node/rollups/state/rollup_list.h"
+#include "client/common/meta/rollup_list.h"
 
 #include "storage/base/check.h"
 

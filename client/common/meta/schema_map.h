@@ -10,13 +10,13 @@
  * Memory    See field_types.h. The meta group's leader keeps the fields within names_budget.h, and
  *           schema_map_add() refuses more than SCHEMA_FIELDS_MAX on every node alike.
  */
-#ifndef NODE_WORKER_SCHEMA_MAP_H
-#define NODE_WORKER_SCHEMA_MAP_H
+#ifndef CLIENT_COMMON_META_SCHEMA_MAP_H
+#define CLIENT_COMMON_META_SCHEMA_MAP_H
 
 #include <stdbool.h>
 
+#include "client/common/meta/field_types.h"
 #include "client/common/protocol/policy.h"
-#include "node/worker/field_types.h"
 #include "storage/base/attrs.h"
 #include "storage/base/err.h"
 #include "storage/base/key_index.h"

@@ -11,8 +11,8 @@
  *           and the name for each field. Removing entries returns their memory.
  * Thread    One.
  */
-#ifndef NODE_WORKER_FIELD_TYPES_H
-#define NODE_WORKER_FIELD_TYPES_H
+#ifndef CLIENT_COMMON_META_FIELD_TYPES_H
+#define CLIENT_COMMON_META_FIELD_TYPES_H
 
 #include <stdbool.h>
 

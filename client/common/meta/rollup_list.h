@@ -16,8 +16,8 @@
  *
  * Thread   Any.
  */
-#ifndef NODE_ROLLUPS_STATE_ROLLUP_LIST_H
-#define NODE_ROLLUPS_STATE_ROLLUP_LIST_H
+#ifndef CLIENT_COMMON_META_ROLLUP_LIST_H
+#define CLIENT_COMMON_META_ROLLUP_LIST_H
 
 #include "storage/base/bytes.h"
 #include "storage/base/types.h"

@@ -1,4 +1,4 @@
-#include "node/worker/field_types.h"
+#include "client/common/meta/field_types.h"
 
 #include <stdlib.h>
 #include <string.h>

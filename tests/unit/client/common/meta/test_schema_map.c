@@ -5,8 +5,8 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "node/cluster/meta/meta.h"
-#include "node/worker/schema_map.h"
+#include "client/common/meta/meta_state.h"
+#include "client/common/meta/schema_map.h"
 
 static struct slice text(const char *string)
 {

@@ -1,4 +1,4 @@
-#include "node/worker/schema_map.h"
+#include "client/common/meta/schema_map.h"
 
 #include <stdlib.h>
 #include <string.h>

@@ -5,7 +5,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "node/worker/field_types.h"
+#include "client/common/meta/field_types.h"
 
 enum { TABLES = 300, FIELDS = 40, NAME_BUFFER_SIZE = 16 };
 
