@@ -16,7 +16,7 @@
  *           columns. "table" is left out if a SELECT names a single table, and for PromQL. A name
  *           that occurs twice gets a suffix: "_1", "_2". The types are timestamp[ns, UTC], float64,
  *           int64, uint64, bool and utf8; tags are dictionaries of utf8 with int32 indexes. Missing
- *           values and tags are null. Text that is not UTF-8 is read as Latin-1.
+ *           values and tags are null. Bytes that are not UTF-8 are read as Latin-1.
  * MEMORY    A batch has up to 65536 rows and about 8 MiB. The node produces rows only as fast as
  *           they are read. Batches and schemas stay valid until they are released, on any thread.
  * QUERIES   A client has one query in flight. Starting another one, or closing the client, ends it:

@@ -24,6 +24,7 @@
 #include "storage/base/clk.h"
 #include "storage/base/log_line.h"
 #include "storage/base/thread.h"
+#include "storage/text/hex.h"
 #include "storage/text/quote.h"
 
 enum {
@@ -622,8 +623,7 @@ static void read_client(struct request *request, struct slice argument)
     request->client_size = value.size;
     if (encoding_valid(value) == value.size && payload_build_name_fault(value) == NULL)
         return;
-    for (size_t i = 0; i < value.size; i++)
-        (void)snprintf(request->client + 2 * i, 3, "%02x", (unsigned char)value.data[i]);
+    (void)hex_encode(value.data, value.size, request->client);
     request->client_size = 2 * value.size;
 }
 

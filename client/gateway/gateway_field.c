@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "client/common/payload/payload_build.h"
+#include "client/gateway/gateway_profile.h"
 #include "storage/base/check.h"
 #include "storage/text/decimal.h"
 
@@ -167,10 +168,10 @@ const char *gateway_field_fault(const struct gateway_field *field, const uint16_
 static bool decode_text(const struct gateway_field *field, const uint16_t *words, char *text,
                         struct line_field *ret_value)
 {
-    char *raw = text + 2 * field->count; /* The conversion never overtakes its input. */
-    size_t size, converted = 0;
-    bool utf8;
+    char raw[2 * GATEWAY_WORDS_MAX];
+    size_t size;
 
+    CHECK(field->count <= GATEWAY_WORDS_MAX);
     for (int i = 0; i < field->count; i++) {
         raw[2 * i] = (char)(ordered(field, words[i]) >> 8);
         raw[2 * i + 1] = (char)ordered(field, words[i]);
@@ -180,18 +181,9 @@ static bool decode_text(const struct gateway_field *field, const uint16_t *words
         size--;
     if (size == 0)
         return false;
-    utf8 = encoding_valid((struct slice){raw, size}) == size;
-    for (size_t i = 0; i < size; i++) {
-        uint8_t byte = (uint8_t)raw[i];
-
-        if (!utf8 && byte >= 0x80) {
-            text[converted++] = (char)(0xc0 | byte >> 6);
-            byte &= 0xbf;
-        }
-        text[converted++] = (char)byte;
-    }
+    size = encoding_to_utf8((struct slice){raw, size}, text);
     *ret_value =
-        (struct line_field){.name = field->name, .type = FIELD_STRING, .text = {text, converted}};
+        (struct line_field){.name = field->name, .type = FIELD_STRING, .text = {text, size}};
     return true;
 }
 

@@ -23,7 +23,7 @@
 
 enum {
     GATEWAY_MISSING_MAX = 8,
-    GATEWAY_TEXT_PER_WORD = 4, /* Bytes: two characters of Latin-1 as UTF-8. */
+    GATEWAY_TEXT_PER_WORD = 6, /* Bytes: two characters of Windows-1252 as UTF-8. */
 };
 
 enum gateway_area { GATEWAY_COIL, GATEWAY_DISCRETE, GATEWAY_HOLDING, GATEWAY_INPUT, GATEWAY_AREAS };
@@ -112,7 +112,7 @@ bool gateway_field_scale(const char *factor, const char *offset, struct gateway_
  *
  * words    The word at its address, within its whole span. A coil or a discrete input is 0 or 1.
  * text     GATEWAY_TEXT_PER_WORD bytes for each word, which a string borrows. A text ends at its
- *          first NUL, loses its trailing spaces, and is read as Latin-1 unless it is UTF-8.
+ *          first NUL, loses its trailing spaces, and becomes UTF-8 (encoding.h).
  * Returns  false if there is no value: it is listed as missing, NaN, infinite, an empty text, or
  *          invalid, or its exponent is 0x8000.
  */

@@ -15,23 +15,21 @@ enum err client_check_text(const struct millrace *m, const char *what, struct sl
 
 static enum err convert_names(struct millrace *m, struct slice *const *names, size_t count)
 {
-    struct bytes *buffer = &m->converted;
     size_t most = 1;
+    char *at;
 
     /* Reserve space for all names first, because growing the buffer would move the earlier ones. */
     for (size_t i = 0; i < count; i++)
-        most += 3 * names[i]->size;
-    bytes_clear(buffer);
-    if (bytes_add(buffer, most) == NULL)
+        most += ENCODING_GROWTH_MAX * names[i]->size;
+    bytes_clear(&m->converted);
+    at = (char *)bytes_add(&m->converted, most);
+    if (at == NULL)
         return err_set(ERR_NO_MEMORY, "no memory to read names as Latin-1");
-    bytes_clear(buffer);
     for (size_t i = 0; i < count; i++) {
-        size_t start = buffer->size;
-
         if (encoding_valid(*names[i]) == names[i]->size)
             continue;
-        encoding_put_latin1(buffer, *names[i]);
-        *names[i] = (struct slice){(const char *)buffer->data + start, buffer->size - start};
+        *names[i] = (struct slice){at, encoding_to_utf8(*names[i], at)};
+        at += names[i]->size;
     }
     return ERR_OK;
 }

@@ -27,7 +27,7 @@ struct names {
 
     struct table *tables; /* Owned. */
     uint32_t table_count, table_capacity;
-    struct hash_index table_by_key;
+    struct key_index table_by_key;
 
     struct series **chunks; /* Owned: chunks of SERIES_CHUNK series each. */
     uint32_t chunk_count;
@@ -35,7 +35,7 @@ struct names {
     /* Owned: the table of each series, small enough for the cache. UINT8_MAX: the series tells. */
     uint8_t *tables_of;
     uint32_t tables_of_capacity;
-    struct hash_index series_by_key;
+    struct key_index series_by_key;
     struct key_room *keys; /* Owned. */
     uint32_t found;        /* The series that names_find_series() has found last. */
     bool is_in_order;      /* That was the series after the one that it had found before. */
@@ -87,7 +87,7 @@ static void table_fini(struct table *table)
         free(table->fields[i].name);
     free(table->fields);
     free(table->key);
-    hash_index_fini(&table->by_name);
+    key_index_fini(&table->by_name);
 }
 
 void names_free(struct names *names)
@@ -107,8 +107,8 @@ void names_free(struct names *names)
     free(names->tables);
     free(names->chunks);
     free(names->tables_of);
-    hash_index_fini(&names->table_by_key);
-    hash_index_fini(&names->series_by_key);
+    key_index_fini(&names->table_by_key);
+    key_index_fini(&names->series_by_key);
     free((char *)names->database.data);
     free(names);
 }
@@ -125,34 +125,34 @@ uint32_t names_series_count(const struct names *names)
 
 /* ---- Tables and fields --------------------------------------------------------------------- */
 
+static struct slice table_key_of(const void *names, uint32_t at)
+{
+    const struct table *table = &((const struct names *)names)->tables[at];
+
+    return (struct slice){(const char *)table->key, table->key_size};
+}
+
 static enum err find_table(struct names *names, const uint8_t *key, size_t size, size_t name_size,
                            uint32_t *ret_table)
 {
     uint64_t hash = key_hash(key, size);
-    struct hash_cursor cursor = hash_index_find(&names->table_by_key, hash);
+    uint32_t at = key_index_find(&names->table_by_key, names, table_key_of,
+                                 (struct slice){(const char *)key, size}, hash);
     struct table table = {.key_size = size};
-    uint32_t at;
-    enum err err;
 
-    while (hash_index_next(&names->table_by_key, &cursor, &at)) {
-        if (names->tables[at].key_size == size && memcmp(names->tables[at].key, key, size) == 0) {
-            *ret_table = at;
-            return ERR_OK;
-        }
+    if (at != KEY_INDEX_NONE) {
+        *ret_table = at;
+        return ERR_OK;
     }
-
-    if (!ARRAY_GROW(names->tables, names->table_capacity, names->table_count, 8))
+    if (!ARRAY_GROW(names->tables, names->table_capacity, names->table_count, 8) ||
+        key_index_reserve(&names->table_by_key, 1) != ERR_OK)
         return err_set(ERR_NO_MEMORY, "%u names", (unsigned)names->table_count + 1);
     table.key = malloc(size);
     if (!table.key)
         return err_set(ERR_NO_MEMORY, "a table's key");
     memcpy(table.key, key, size);
     table.name = (struct slice){(const char *)table.key + size - name_size, name_size};
-    err = hash_index_add(&names->table_by_key, hash, names->table_count);
-    if (err != ERR_OK) {
-        free(table.key);
-        return err;
-    }
+    key_index_add(&names->table_by_key, hash, names->table_count);
     names->tables[names->table_count] = table;
     *ret_table = names->table_count++;
     return ERR_OK;
@@ -192,16 +192,13 @@ static enum err add_field(struct table *table, struct slice name, uint64_t hash)
         return err_set(ERR_LIMIT,
                        "field \"%s\" would be field number %u of the table, at most %d are allowed",
                        quote(name).text, (unsigned)table->field_count + 1, NAMES_FIELDS_MAX);
-    if (!ARRAY_GROW(table->fields, table->field_capacity, table->field_count, 8))
+    if (!ARRAY_GROW(table->fields, table->field_capacity, table->field_count, 8) ||
+        key_index_reserve(&table->by_name, 1) != ERR_OK)
         return err_set(ERR_NO_MEMORY, "%u names", (unsigned)table->field_count + 1);
     field.name = strndup(name.data, name.size);
     if (!field.name)
         return err_set(ERR_NO_MEMORY, "a field's name");
-    err = hash_index_add(&table->by_name, hash, table->field_count);
-    if (err != ERR_OK) {
-        free(field.name);
-        return err;
-    }
+    key_index_add(&table->by_name, hash, table->field_count);
     table->fields[table->field_count++] = field;
     return ERR_OK;
 }
@@ -214,10 +211,10 @@ static bool field_is(const struct field *field, const char *name, size_t size)
 /* The place of a field; table->field_count: there is none. */
 static uint32_t search_field(const struct table *table, const char *name, size_t size)
 {
-    struct hash_cursor cursor = hash_index_find(&table->by_name, key_hash(name, size));
-    uint32_t at;
+    uint64_t hash = key_hash(name, size);
+    uint32_t at, probes = 0;
 
-    while (hash_index_next(&table->by_name, &cursor, &at)) {
+    while ((at = key_index_next(&table->by_name, hash, &probes)) != KEY_INDEX_NONE) {
         if (field_is(&table->fields[at], name, size))
             return at;
     }
@@ -316,7 +313,8 @@ static enum err add_series(struct names *names, const uint8_t *key, size_t size,
         return err;
     if (names->series_count >= SERIES_MAX)
         return err_set(ERR_LIMIT, "more than %d series", SERIES_MAX);
-    if (!ARRAY_GROW(names->tables_of, names->tables_of_capacity, names->series_count, 8))
+    if (!ARRAY_GROW(names->tables_of, names->tables_of_capacity, names->series_count, 8) ||
+        key_index_reserve(&names->series_by_key, 1) != ERR_OK)
         return err_set(ERR_NO_MEMORY, "%u names", (unsigned)names->series_count + 1);
     series = next_free_series(names);
     if (!series)
@@ -324,9 +322,7 @@ static enum err add_series(struct names *names, const uint8_t *key, size_t size,
     series->key = keep_key(names, key, size);
     if (!series->key)
         return err_set(ERR_NO_MEMORY, "the key of series %u", (unsigned)names->series_count);
-    err = hash_index_add(&names->series_by_key, hash, names->series_count);
-    if (err != ERR_OK)
-        return err;
+    key_index_add(&names->series_by_key, hash, names->series_count);
     atomic_init(&series->id, BLOCK_ID_NONE);
     series->shard = (uint16_t)key_shard(hash, names->shards);
     series->key_size = (uint16_t)size;
@@ -344,10 +340,9 @@ static inline bool series_is(const struct series *series, struct slice key)
 
 static bool find_series(struct names *names, struct slice key, uint64_t hash, uint32_t *ret_series)
 {
-    struct hash_cursor cursor = hash_index_find(&names->series_by_key, hash);
-    uint32_t at;
+    uint32_t at, probes = 0;
 
-    while (hash_index_next(&names->series_by_key, &cursor, &at)) {
+    while ((at = key_index_next(&names->series_by_key, hash, &probes)) != KEY_INDEX_NONE) {
         if (series_is(names_series_at(names, at), key)) {
             *ret_series = at;
             return true;

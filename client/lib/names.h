@@ -16,7 +16,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "client/lib/hash_index.h"
+#include "storage/base/key_index.h"
 #include "storage/base/types.h"
 #include "storage/block/block.h"
 
@@ -40,7 +40,7 @@ struct table {
     uint32_t field_count, field_capacity;
     /* Place of the field to try next, since rows tend to name the same fields in the same order. */
     uint32_t guess;
-    struct hash_index by_name;
+    struct key_index by_name;
     uint64_t doubted_ns; /* When the types were last asked for again, after a conflict; 0: never. */
     uint64_t lookups[NAMES_LOOKUPS]; /* Hashes of recent ones: see client_declare_look_up(). */
 };

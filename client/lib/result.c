@@ -3,7 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "client/lib/hash_index.h"
+#include "storage/base/key_index.h"
 
 /* A row while rows are being sorted. */
 struct sort_row {
@@ -144,21 +144,19 @@ static enum err number_series(const struct sort_view *view, struct sort_row *row
     uint32_t *firsts = malloc(((size_t)count + 1) * sizeof *firsts); /* One row of each series. */
     /* The place of each series, by that row. */
     uint32_t *places = malloc(((size_t)count + 1) * sizeof *places);
-    struct hash_index index = {0};
+    struct key_index index = {0};
     enum err err = firsts && places ? ERR_OK : err_set(ERR_NO_MEMORY, "%u rows", (unsigned)count);
 
     for (uint32_t row = 0; row < count && err == ERR_OK; row++) {
         uint64_t hash = hash_tags(view, row);
-        struct hash_cursor cursor = hash_index_find(&index, hash);
-        uint32_t first = UINT32_MAX;
-        bool known = false;
+        uint32_t first, probes = 0;
 
-        while (!known && hash_index_next(&index, &cursor, &first))
-            known = compare_tags(view, first, row) == 0;
-        if (!known) {
-            first = row;
-            firsts[series_count++] = row;
-            err = hash_index_add(&index, hash, row);
+        do
+            first = key_index_next(&index, hash, &probes);
+        while (first != KEY_INDEX_NONE && compare_tags(view, first, row) != 0);
+        if (first == KEY_INDEX_NONE && (err = key_index_reserve(&index, 1)) == ERR_OK) {
+            first = firsts[series_count++] = row;
+            key_index_add(&index, hash, row);
         }
         rows[row].series = first;
     }
@@ -169,7 +167,7 @@ static enum err number_series(const struct sort_view *view, struct sort_row *row
         for (uint32_t row = 0; row < count; row++)
             rows[row].series = places[rows[row].series];
     }
-    hash_index_fini(&index);
+    key_index_fini(&index);
     free(firsts);
     free(places);
     return err;

@@ -4,6 +4,8 @@
 #include <mb/pg_wchar.h>
 #include <utils/builtins.h>
 
+#include "storage/base/utf8.h"
+
 #define REPLACEMENT "\xef\xbf\xbd"
 
 static char *replace_nuls(const char *data, int *size)
@@ -127,13 +129,6 @@ char *strings_join(List *strings, const char *separator)
     return out.data;
 }
 
-bool strings_has_known_spellings(const char *string)
-{
-    return pg_is_ascii(string) ||
-           (GetDatabaseEncoding() == PG_UTF8 && strstr(string, REPLACEMENT) == NULL &&
-            pg_verifymbstr(string, (int)strlen(string), true));
-}
-
 /* Millrace reads Latin-1 as Windows-1252. Returns 0 if that lacks the character. */
 static char latin1_byte(pg_wchar character)
 {
@@ -151,19 +146,55 @@ static char latin1_byte(pg_wchar character)
     return 0;
 }
 
-char *strings_to_latin1(const char *string)
+static int count_latin1(const char *string)
 {
-    const unsigned char *at = (const unsigned char *)string;
-    char *bytes;
-    int size = 0;
+    int count = 0;
 
-    if (pg_is_ascii(string) || !strings_has_known_spellings(string))
-        return NULL;
-    bytes = palloc0(strlen(string) + 1);
-    for (; *at != '\0'; at += pg_utf_mblen(at)) {
-        if ((bytes[size++] = latin1_byte(utf8_to_unicode(at))) == 0)
-            return NULL;
+    for (const unsigned char *at = (const void *)string; *at != '\0'; at += pg_utf_mblen(at))
+        count += IS_HIGHBIT_SET(latin1_byte(utf8_to_unicode(at))) != 0;
+    return count;
+}
+
+bool strings_has_known_spellings(const char *string)
+{
+    return pg_is_ascii(string) ||
+           (GetDatabaseEncoding() == PG_UTF8 && strstr(string, REPLACEMENT) == NULL &&
+            pg_verifymbstr(string, (int)strlen(string), true) &&
+            count_latin1(string) <= STRINGS_LATIN1_MAX);
+}
+
+/* Bit N of `choice` says whether the Nth character that Latin-1 has beyond ASCII is a single byte.
+ * Returns NULL if the bytes are shown as another text, as those of "Ã¶" are shown as "ö". */
+static char *spell(const char *string, unsigned choice)
+{
+    char *bytes = palloc(strlen(string) + 1), *end = bytes;
+    int shown = 0;
+
+    for (const unsigned char *at = (const void *)string; *at != '\0'; at += pg_utf_mblen(at)) {
+        char byte = latin1_byte(utf8_to_unicode(at));
+
+        if (IS_HIGHBIT_SET(byte) && (choice & 1) != 0)
+            *end++ = byte;
+        else
+            end = mempcpy(end, at, (size_t)pg_utf_mblen(at));
+        choice >>= IS_HIGHBIT_SET(byte) ? 1 : 0;
     }
-    /* The bytes of "Ã¶" are valid UTF-8, and so are shown as "ö". */
-    return pg_verify_mbstr(PG_UTF8, bytes, size, true) ? NULL : bytes;
+    *end = '\0';
+    for (const char *at = bytes; at < end; shown++)
+        at += Max(1, utf8_size((const uint8_t *)at, (size_t)(end - at)));
+    return shown == pg_mbstrlen(string) ? bytes : NULL;
+}
+
+List *strings_other_spellings(const char *string)
+{
+    unsigned choices = strings_has_known_spellings(string) ? 1u << count_latin1(string) : 0;
+    List *spellings = NIL;
+
+    for (unsigned choice = 1; choice < choices; choice++) {
+        char *bytes = spell(string, choice);
+
+        if (bytes != NULL)
+            spellings = lappend(spellings, bytes);
+    }
+    return spellings;
 }

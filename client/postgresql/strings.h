@@ -39,12 +39,16 @@ int strings_add_unique(List **strings, const char *string);
 /** Join a list of strings. */
 char *strings_join(List *strings, const char *separator);
 
+/* Results show each invalid byte as Latin-1, so every character that Latin-1 has beyond ASCII may
+ * be stored in two ways. A text with this many of them has 16 spellings. */
+enum { STRINGS_LATIN1_MAX = 4 };
+
 /** Whether a text of the database stands only for stored values with its own bytes, and with those
- * of strings_to_latin1(). It does not if it has a replacement character, or is not UTF-8. */
+ * of strings_other_spellings(). It does not if it has a replacement character, is not UTF-8, or has
+ * too many spellings. */
 bool strings_has_known_spellings(const char *string);
 
-/** Results show invalid UTF-8 as Latin-1. Return the bytes that are shown as a text in that way, or
- * NULL if there are none or its spellings are unknown. */
-char *strings_to_latin1(const char *string);
+/** Return the strings that are not UTF-8 and are shown as a text; NIL if those are unknown. */
+List *strings_other_spellings(const char *string);
 
 #endif

@@ -159,16 +159,18 @@ static const char *any_value(struct where *where, const struct filter *filter, D
 
 /* ---- Comparisons ---- */
 
-/* Compare with the Latin-1 spelling of a text. Without one, the term changes nothing. */
+/* Compare with the spellings of a text that have Latin-1. Without one, the term changes nothing. */
 static const char *compare_latin1(struct where *where, const struct filter *filter,
                                   const char *string)
 {
-    const char *latin1 = strings_to_latin1(string);
+    List *spellings = strings_other_spellings(string), *terms = NIL;
     bool is_equal = filter->test != TEST_NE;
+    ListCell *cell;
 
-    if (latin1 == NULL)
-        return is_equal ? NEVER : ALWAYS;
-    return compare(where, filter->column, is_equal ? "=" : "!=", latin1_value(where, latin1));
+    foreach (cell, spellings)
+        terms = lappend(terms, (char *)compare(where, filter->column, is_equal ? "=" : "!=",
+                                               latin1_value(where, lfirst(cell))));
+    return join_terms(terms, is_equal);
 }
 
 /* For a tag, "not equal" also holds where it is missing. The caller excludes those rows. */

@@ -5,7 +5,7 @@
  * or that exceeds a limit of its statements, is left out. The clause then selects more rows, and
  * the caller must evaluate the SQL condition itself.
  *
- * A user's text is a bind parameter. Only its Latin-1 spelling, which JSON cannot hold, is quoted.
+ * A user's text is a bind parameter. Only spellings in Latin-1, which JSON cannot hold, are quoted.
  *
  * Memory   Everything is in the current memory context.
  */

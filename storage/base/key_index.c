@@ -10,7 +10,7 @@ enum { CAPACITY_MIN = 8 };
 
 /* The high bits of a hash choose the shard, and its low byte the catalog's table, so all keys of an
  * index may have those in common. The 32 bits kept here come from between, and their upper 24
- * choose the slot. (An index of more than 2^24 slots would work, but slowly.) */
+ * choose the slot. An index of more than 2^24 slots also uses the lower ones. */
 static uint32_t bits_of(uint64_t hash)
 {
     return (uint32_t)(hash >> 8);
@@ -18,7 +18,7 @@ static uint32_t bits_of(uint64_t hash)
 
 static uint32_t home_of(const struct key_index *index, uint32_t hash_bits)
 {
-    return hash_bits >> 8 & (index->capacity - 1);
+    return (hash_bits >> 8 | hash_bits << 24) & (index->capacity - 1);
 }
 
 void key_index_fini(struct key_index *index)
@@ -53,15 +53,23 @@ uint32_t key_index_find(const struct key_index *index, const void *owner, key_in
     }
 }
 
-uint32_t key_index_guess(const struct key_index *index, uint64_t hash)
+uint32_t key_index_next(const struct key_index *index, uint64_t hash, uint32_t *probes)
 {
-    uint32_t hash_bits = bits_of(hash), at = home_of(index, hash_bits);
+    uint32_t hash_bits = bits_of(hash), home = home_of(index, hash_bits);
 
     if (index->capacity == 0)
         return KEY_INDEX_NONE;
-    while (index->slots[at].hash_bits != hash_bits && index->slots[at].number != KEY_INDEX_NONE)
-        at = (at + 1) & (index->capacity - 1);
-    return index->slots[at].number;
+    for (;;) {
+        struct key_index_slot slot = index->slots[(home + (*probes)++) & (index->capacity - 1)];
+
+        if (slot.hash_bits == hash_bits || slot.number == KEY_INDEX_NONE)
+            return slot.number;
+    }
+}
+
+uint32_t key_index_guess(const struct key_index *index, uint64_t hash)
+{
+    return key_index_next(index, hash, &(uint32_t){0});
 }
 
 void key_index_prefetch(const struct key_index *index, uint64_t hash)

@@ -44,7 +44,10 @@ size_t key_index_bytes(const struct key_index *index);
 /** The number of a key, or KEY_INDEX_NONE. `hash` is the key's key_hash(). */
 uint32_t key_index_find(const struct key_index *index, const void *owner, key_index_key_of key_of,
                         struct slice key, uint64_t hash);
-/** The first number whose key may have this hash, or KEY_INDEX_NONE. No key is read. */
+/** The next number whose key may have this hash, for an owner that compares its keys itself.
+ * `*probes` starts at 0. KEY_INDEX_NONE ends the search. */
+uint32_t key_index_next(const struct key_index *index, uint64_t hash, uint32_t *probes);
+/** The first of those numbers. */
 uint32_t key_index_guess(const struct key_index *index, uint64_t hash);
 /** Start fetching the slots that key_index_find() and key_index_add() will read into the cache. */
 void key_index_prefetch(const struct key_index *index, uint64_t hash);

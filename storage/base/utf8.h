@@ -1,5 +1,5 @@
 /*
- * utf8.h - validates, measures and classifies one UTF-8 character.
+ * utf8.h - validates, encodes and classifies one UTF-8 character.
  *
  * Thread   Any.
  */
@@ -28,6 +28,20 @@ static inline size_t utf8_size(const uint8_t *at, size_t left)
         if ((at[i] & 0xc0) != 0x80)
             return 0;
     }
+    return size;
+}
+
+enum { UTF8_SIZE_MAX = 4 };
+
+/** Encode a code point of up to 0x10ffff, and return its size. A surrogate gives invalid UTF-8. */
+static inline size_t utf8_encode(uint32_t code, char *out)
+{
+    static const uint8_t leads[] = {0, 0, 0xc0, 0xe0, 0xf0};
+    size_t size = code < 0x80 ? 1 : code < 0x800 ? 2 : code < 0x10000 ? 3 : 4;
+
+    for (size_t i = size - 1; i > 0; i--, code >>= 6)
+        out[i] = (char)(0x80 | (code & 0x3f));
+    out[0] = (char)(leads[size] | code);
     return size;
 }
 

@@ -2,8 +2,8 @@
 
 #include <stdlib.h>
 
-#include "storage/base/utf8.h"
 #include "storage/base/varint.h"
+#include "storage/text/encoding.h"
 
 static const struct slice name_label = {RANGE_LABELS_NAME, sizeof RANGE_LABELS_NAME - 1};
 
@@ -41,14 +41,7 @@ static bool is_ascii(struct slice text)
 
 static bool is_utf8(struct slice text)
 {
-    if (is_ascii(text))
-        return true;
-    for (size_t at = 0, size; at < text.size; at += size) {
-        size = utf8_size((const uint8_t *)text.data + at, text.size - at);
-        if (size == 0)
-            return false;
-    }
-    return true;
+    return is_ascii(text) || encoding_valid(text) == text.size;
 }
 
 /* ---- Labels -------------------------------------------------------------------------------- */
@@ -78,21 +71,14 @@ static bool insert(struct range_labels *labels, struct tag label)
 }
 
 /* A single value that is not UTF-8 would make Prometheus reject the whole response. So such a value
- * is converted from Latin-1, into *buffer. */
+ * is converted, into *buffer. */
 static struct slice as_utf8(struct slice value, char **buffer)
 {
-    const char *start = *buffer;
-
     if (is_utf8(value))
         return value;
-    for (size_t at = 0; at < value.size; at++) {
-        uint8_t byte = (uint8_t)value.data[at];
-
-        if (byte >= 0x80)
-            *(*buffer)++ = (char)(0xc0 | byte >> 6);
-        *(*buffer)++ = (char)(byte >= 0x80 ? byte & 0xbf : byte);
-    }
-    return (struct slice){start, (size_t)(*buffer - start)};
+    value = (struct slice){*buffer, encoding_to_utf8(value, *buffer)};
+    *buffer += value.size;
+    return value;
 }
 
 void range_labels_of(const char *name, const struct tag *tags, uint32_t count, bool classic,
@@ -113,7 +99,7 @@ void range_labels_of(const char *name, const struct tag *tags, uint32_t count, b
                                                                     spelled, 0, tag.name, false)})
                 : is_utf8(tag.name);
 
-        size += tag.name.size + 2 * tag.value.size;
+        size += tag.name.size + ENCODING_GROWTH_MAX * tag.value.size;
         if (size > 3 * KEY_SIZE_MAX)
             break; /* No series key is that long, but these tags may come from another node. */
         if (tag.value.size == 0 ||

@@ -78,15 +78,9 @@ enum err encoding_check(const char *what, struct slice text)
 
 static void put_character(struct bytes *out, uint32_t code)
 {
-    static const uint8_t leads[] = {0, 0, 0xc0, 0xe0, 0xf0};
-    size_t size = code < 0x80 ? 1 : code < 0x800 ? 2 : code < 0x10000 ? 3 : 4;
-    uint8_t *at = bytes_add(out, size);
+    char character[UTF8_SIZE_MAX];
 
-    if (at == NULL)
-        return;
-    for (size_t i = size - 1; i > 0; i--, code >>= 6)
-        at[i] = (uint8_t)(0x80 | (code & 0x3f));
-    at[0] = (uint8_t)(leads[size] | code);
+    bytes_put(out, character, utf8_encode(code, character));
 }
 
 /* ---- Latin-1 and JSON ---------------------------------------------------------------------- */
@@ -101,23 +95,56 @@ static uint32_t latin1_character(uint8_t byte)
     return 0x80 <= byte && byte < 0xa0 ? windows[byte - 0x80] : byte;
 }
 
-void encoding_put_latin1(struct bytes *out, struct slice text)
+size_t encoding_to_utf8(struct slice text, char *out)
 {
-    for (size_t i = 0; i < text.size; i++)
-        put_character(out, latin1_character((uint8_t)text.data[i]));
+    char character[UTF8_SIZE_MAX];
+    size_t size = 0;
+
+    while (text.size > 0) {
+        size_t taken = encoding_valid(text);
+        struct slice piece = {text.data, taken};
+
+        if (taken == 0) {
+            uint32_t code = latin1_character((uint8_t)text.data[taken++]);
+
+            piece = (struct slice){character, utf8_encode(code, character)};
+        }
+        if (out != NULL)
+            memcpy(out + size, piece.data, piece.size);
+        size += piece.size;
+        text = (struct slice){text.data + taken, text.size - taken};
+    }
+    return size;
+}
+
+void encoding_put_utf8(struct bytes *out, struct slice text)
+{
+    if (encoding_valid(text) == text.size) {
+        bytes_put(out, text.data, text.size);
+    } else {
+        char *at = (char *)bytes_add(out, encoding_to_utf8(text, NULL));
+
+        if (at != NULL)
+            (void)encoding_to_utf8(text, at);
+    }
+}
+
+struct slice encoding_as_utf8(struct slice text, struct bytes *scratch)
+{
+    if (encoding_valid(text) == text.size)
+        return text;
+    bytes_clear(scratch);
+    encoding_put_utf8(scratch, text);
+    return bytes_text(scratch);
 }
 
 void encoding_put_json(struct bytes *out, struct slice text)
 {
-    struct bytes utf8 = {0};
+    struct bytes scratch = {0};
 
-    if (encoding_valid(text) < text.size) {
-        encoding_put_latin1(&utf8, text);
-        text = (struct slice){(const char *)utf8.data, utf8.size};
-        out->failed |= utf8.failed;
-    }
-    quoted_text_json_raw(out, text);
-    bytes_fini(&utf8);
+    quoted_text_json_raw(out, encoding_as_utf8(text, &scratch));
+    out->failed |= scratch.failed;
+    bytes_fini(&scratch);
 }
 
 /* ---- Marks and wide units ------------------------------------------------------------------ */

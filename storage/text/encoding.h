@@ -5,8 +5,8 @@
  *
  * The first step removes a byte order mark and converts UTF-16. A line that is then valid UTF-8 is
  * always read as UTF-8, so old and new senders can share a port or a file. The user chooses what
- * happens to any other line (`enum encoding`): it is rejected, converted from Latin-1, or left as
- * it is.
+ * happens to any other line (`enum encoding`): it is rejected, its invalid bytes are converted
+ * from Latin-1, or it is left as it is.
  *
  * Memory  Only the caller's `struct bytes` allocates, and its `failed` reports a lack of memory.
  * Thread  Any.
@@ -22,7 +22,7 @@
 /* What becomes of a line that is not UTF-8. */
 enum encoding {
     ENCODING_UTF8,   /* It is refused. */
-    ENCODING_LATIN1, /* It is read as Latin-1, and stored as UTF-8. */
+    ENCODING_LATIN1, /* It is stored as encoding_to_utf8() converts it. */
     ENCODING_BYTES,  /* It is stored unchanged, for exports and series that have such bytes. */
 };
 
@@ -40,12 +40,22 @@ size_t encoding_valid(struct slice text);
  * ...)", with a remedy. */
 MUST_CHECK enum err encoding_check(const char *what, struct slice text);
 
-/** Append Latin-1 as UTF-8, which takes up to three bytes for one. 0x80 to 0x9f are read as in
- * Windows-1252, which has the euro sign there. Different texts stay different. */
-void encoding_put_latin1(struct bytes *out, struct slice text);
+enum { ENCODING_GROWTH_MAX = 3 }; /* Bytes of UTF-8 for one byte that is converted. */
 
-/** Append stored text as a JSON string, with its quotes. Text that is not UTF-8 is shown as
- * Latin-1. */
+/**
+ * Turn any bytes into UTF-8, and return its size. With `out` NULL, only measure it.
+ *
+ * Valid characters stay, and each other byte is read as Latin-1; 0x80 to 0x9f as in Windows-1252,
+ * which has the euro sign there. So what becomes of a name does not depend on the rest of its line.
+ * This is the only such conversion, and the three functions below call it.
+ */
+size_t encoding_to_utf8(struct slice text, char *out);
+/** Append a text as UTF-8. */
+void encoding_put_utf8(struct bytes *out, struct slice text);
+/** Return the text itself if it is UTF-8, or else its conversion, which replaces the contents of
+ * `scratch`. It is empty if `scratch->failed` is set. */
+struct slice encoding_as_utf8(struct slice text, struct bytes *scratch);
+/** Append a text as a JSON string in UTF-8, with its quotes. */
 void encoding_put_json(struct bytes *out, struct slice text);
 
 /** Whether encoding_read() takes a text with this start for UTF-16 or UTF-32. */

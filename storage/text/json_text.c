@@ -2,6 +2,9 @@
 
 #include <stdint.h>
 
+#include "storage/base/utf8.h"
+#include "storage/text/hex.h"
+
 static enum err bad(const struct json_text *json, const char *what)
 {
     return err_set(ERR_INVALID, "JSON: %s at byte %zu", what, (size_t)(json->at - json->start) + 1);
@@ -45,42 +48,17 @@ static bool take_word(struct json_text *json, const char *word)
 
 static bool take_hex(struct json_text *json, uint32_t *ret_number)
 {
-    uint32_t number = 0;
+    int high, low;
 
     if (json->end - json->at < 4)
         return false;
-    for (int i = 0; i < 4; i++) {
-        char c = *json->at++;
-
-        if (c >= '0' && c <= '9')
-            number = number * 16 + (uint32_t)(c - '0');
-        else if ((c >= 'a' && c <= 'f') || (c >= 'A' && c <= 'F'))
-            number = number * 16 + (uint32_t)((c | 0x20) - 'a') + 10;
-        else
-            return false;
-    }
-    *ret_number = number;
+    high = hex_byte(json->at);
+    low = hex_byte(json->at + 2);
+    if (high < 0 || low < 0)
+        return false;
+    json->at += 4;
+    *ret_number = (uint32_t)(high << 8 | low);
     return true;
-}
-
-static void put_utf8(struct json_text *json, uint32_t code)
-{
-    if (code < 0x80) {
-        *json->scratch++ = (char)code;
-        return;
-    }
-    if (code < 0x800) {
-        *json->scratch++ = (char)(0xc0 | code >> 6);
-    } else {
-        if (code < 0x10000) {
-            *json->scratch++ = (char)(0xe0 | code >> 12);
-        } else {
-            *json->scratch++ = (char)(0xf0 | code >> 18);
-            *json->scratch++ = (char)(0x80 | (code >> 12 & 0x3f));
-        }
-        *json->scratch++ = (char)(0x80 | (code >> 6 & 0x3f));
-    }
-    *json->scratch++ = (char)(0x80 | (code & 0x3f));
 }
 
 /* Read the digits after "\u". A pair of surrogates makes one character; */
@@ -101,7 +79,7 @@ static bool take_unicode(struct json_text *json)
         else
             return false;
     }
-    put_utf8(json, code);
+    json->scratch += utf8_encode(code, json->scratch);
     return true;
 }
 

@@ -29,8 +29,13 @@ struct quote quote(struct slice bytes)
 
 struct quote quote_time(int64_t time_ns)
 {
-    time_t time_s = (time_t)(time_ns / 1000000000 - (time_ns % 1000000000 < 0));
-    struct quote quoted = {""};
+    return quote_time_s(time_ns / 1000000000 - (time_ns % 1000000000 < 0));
+}
+
+struct quote quote_time_s(int64_t unix_s)
+{
+    struct quote quoted = {"an unknown time"};
+    time_t time_s = (time_t)unix_s;
     struct tm parts;
 
     if (gmtime_r(&time_s, &parts) != NULL)

@@ -20,5 +20,7 @@ struct quote quote(struct slice bytes);
 
 /** A timestamp as RFC 3339 in UTC, rounded down to the second. */
 struct quote quote_time(int64_t time_ns);
+/** The same for a Unix time in seconds, or "an unknown time" if the calendar lacks it. */
+struct quote quote_time_s(int64_t unix_s);
 
 #endif

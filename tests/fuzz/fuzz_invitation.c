@@ -2,10 +2,10 @@
  * The record of an invitation, its token, and the frames INVITE and JOIN. The first byte chooses
  * the decoder. Whatever one accepts can be encoded and decoded again.
  */
+#include "client/common/formats/base64.h"
 #include "client/common/protocol/join_wire.h"
 #include "storage/base/check.h"
 #include "storage/base/crc32c.h"
-#include "storage/text/base64.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

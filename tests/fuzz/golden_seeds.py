@@ -52,8 +52,6 @@ def seeds(golden):
     for name in ("meta_v2", "meta_v3", "meta_v3_clients", "meta_v4", "meta_v5", "meta_v6", "meta_v7", "meta_v8",
                  "meta_v9", "meta_v10", "meta_v10_editor"):
         yield "meta", name, (golden / f"{name}.bin").read_bytes()
-        yield "cli_state", name, (golden / f"{name}.bin").read_bytes()
-        yield "backup", name, (golden / f"{name}.bin").read_bytes()
     yield "backup", "schedule", (golden / "backups_v1.json").read_bytes()
     for name in ("rollup_change_v1", "rollup_state_v1", "rollup_state_v2"):
         yield "rollup", name, (golden / f"{name}.bin").read_bytes()

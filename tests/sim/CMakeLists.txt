@@ -7,7 +7,7 @@ add_executable(millrace-sim
     sim_rejoin.c sim_run.c sim_settings.c sim_store.c sim_sweep.c sim_writers.c
     sim_writers_client.c sim_writers_ledger.c sim_writers_port.c)
 # The library's write path, without the modules that sim_writers_client.c replaces.
-foreach(module batch batch_halves batch_sender hash_index names rows sent_types wave)
+foreach(module batch batch_halves batch_sender names rows sent_types wave)
     target_sources(millrace-sim PRIVATE ${PROJECT_SOURCE_DIR}/client/lib/${module}.c)
 endforeach()
 target_link_libraries(millrace-sim PRIVATE node_core replication storage test_support warnings)

@@ -15,6 +15,7 @@
 #include "client/lib/client_ca.h"
 #include "client/lib/known_site.h"
 #include "storage/base/clk.h"
+#include "storage/text/hex.h"
 
 static const char usage[] =
     "millrace ca show [options]     print the certificate of a managed site's CA, as PEM\n"
@@ -81,8 +82,7 @@ static int print_json(const char *command, json_t *json, const struct ca_respons
     char pin[2 * CA_PIN_SIZE + 1];
     bool is_complete;
 
-    for (size_t i = 0; i < CA_PIN_SIZE; i++)
-        (void)snprintf(pin + 2 * i, 3, "%02x", response->pin[i]);
+    *hex_encode(response->pin, CA_PIN_SIZE, pin) = '\0';
     is_complete =
         json_object_update_new(json, json_pack("{s:s, s:i, s:s%}", "pin", pin, "cross_certificates",
                                                (int)response->cross_count, "certificate",

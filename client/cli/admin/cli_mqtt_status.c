@@ -17,6 +17,7 @@
 #include "client/cli/output/cli_table.h"
 #include "storage/base/clk.h"
 #include "storage/text/plural.h"
+#include "storage/text/quote.h"
 
 enum { REJECTIONS_MAX = 32 };
 
@@ -287,14 +288,11 @@ static void print_rejections(const json_t *sum)
         puts("\nLast rejected messages, newest first");
     json_array_foreach(rejections, at, each)
     {
-        time_t unix_s = (time_t)(cli_json_integer(each, "time_ns") / NS_PER_S);
-        char when[32] = "time unknown";
-        struct tm parts;
+        int64_t time_ns = cli_json_integer(each, "time_ns");
 
-        if (unix_s != 0 && gmtime_r(&unix_s, &parts) != NULL)
-            strftime(when, sizeof when, "%Y-%m-%dT%H:%M:%SZ", &parts);
         printf("%s  node %" PRId64 ", from %s, %s\n  topic    %s\n  payload  %s\n  reason   %s\n",
-               when, cli_json_integer(each, "server"), cli_json_string(each, "source"),
+               time_ns != 0 ? quote_time(time_ns).text : "time unknown",
+               cli_json_integer(each, "server"), cli_json_string(each, "source"),
                cli_json_string(each, "rule"), cli_json_string(each, "topic"),
                cli_json_string(each, "payload"), cli_json_string(each, "reason"));
     }

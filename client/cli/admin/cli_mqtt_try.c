@@ -13,6 +13,7 @@
 #include "client/common/payload/payload_history.h"
 #include "client/common/payload/sparkplug.h"
 #include "storage/base/clk.h"
+#include "storage/text/hex.h"
 #include "storage/text/plural.h"
 #include "storage/text/quote.h"
 
@@ -75,18 +76,16 @@ int cli_mqtt_read_rules(const char *path, const char *key, struct payload_rules 
 /* Spaces may separate the bytes. Returns false if the text is not hexadecimal. */
 static bool read_hex(struct slice text, struct bytes *out)
 {
-    const unsigned char *at = (const unsigned char *)text.data, *end = at + text.size;
-
     bytes_clear(out);
-    while (at < end) {
-        if (isspace(*at)) {
-            at++;
-        } else if (end - at >= 2 && isxdigit(at[0]) && isxdigit(at[1])) {
-            bytes_put_u8(out, (uint8_t)strtoul((char[]){(char)at[0], (char)at[1], 0}, NULL, 16));
-            at += 2;
-        } else {
+    for (size_t at = 0; at < text.size; at++) {
+        int byte = at + 1 < text.size ? hex_byte(text.data + at) : -1;
+
+        if (isspace((unsigned char)text.data[at]))
+            continue;
+        if (byte < 0)
             return false;
-        }
+        bytes_put_u8(out, (uint8_t)byte);
+        at++;
     }
     return !out->failed;
 }

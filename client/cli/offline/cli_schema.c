@@ -100,7 +100,7 @@ enum err cli_schema_apply(struct meta_state *state, const struct buf *command)
         err = apply_database(state, body);
     else if (header.kind == ENTRY_SCHEMA)
         err = apply_fields(&state->map, body);
-    return err == ERR_LIMIT ? ERR_OK : err; /* The site had no room for that database either. */
+    return err == ERR_LIMIT ? ERR_OK : err; /* The site has refused that database too. */
 }
 
 /* ---- Lookups ------------------------------------------------------------------------------- */

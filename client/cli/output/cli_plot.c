@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "client/cli/common/cli_time.h"
+#include "storage/base/utf8.h"
 #include "storage/text/plural.h"
 
 enum {
@@ -176,6 +177,7 @@ static void put_braille(FILE *out, const struct canvas *canvas, unsigned column,
 {
     static const uint8_t bits[DOTS_HIGH][DOTS_WIDE] = {{1, 8}, {2, 16}, {4, 32}, {64, 128}};
     unsigned code = 0x2800;
+    char character[UTF8_SIZE_MAX];
 
     for (unsigned y = 0; y < DOTS_HIGH; y++) {
         for (unsigned x = 0; x < DOTS_WIDE; x++) {
@@ -184,9 +186,7 @@ static void put_braille(FILE *out, const struct canvas *canvas, unsigned column,
                 code |= bits[y][x];
         }
     }
-    fputc(0xe0 | (int)(code >> 12), out);
-    fputc(0x80 | (int)(code >> 6 & 0x3f), out);
-    fputc(0x80 | (int)(code & 0x3f), out);
+    (void)fwrite(character, 1, utf8_encode(code, character), out);
 }
 
 /* Format a number with few digits, such as "3.14k", to fit a label. */

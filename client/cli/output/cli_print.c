@@ -12,6 +12,7 @@
 #include "client/cli/read/formula.h"
 #include "client/lib/result.h"
 #include "storage/base/clk.h"
+#include "storage/base/utf8.h"
 #include "storage/text/encoding.h"
 #include "storage/text/number_text.h"
 #include "storage/text/plural.h"
@@ -22,19 +23,11 @@ enum { WIDTH_MAX = 60 };
 
 /* ---- Text and names ------------------------------------------------------------------------ */
 
-static bool is_utf8(const char *text, size_t size)
-{
-    return encoding_valid((struct slice){text, size}) == size;
-}
-
-/* The text itself, or what it is as Latin-1, in `room`. */
 static struct slice as_utf8(const char *text, size_t size, struct bytes *room)
 {
-    if (is_utf8(text, size))
-        return (struct slice){text, size};
-    encoding_put_latin1(room, (struct slice){text, size});
-    return room->failed ? (struct slice){"?", 1}
-                        : (struct slice){(const char *)room->data, room->size};
+    struct slice utf8 = encoding_as_utf8((struct slice){text, size}, room);
+
+    return room->failed ? (struct slice){"?", 1} : utf8;
 }
 
 /* Whether another column has the name. */
@@ -158,9 +151,13 @@ size_t cli_print_width(const char *text, size_t size)
 {
     size_t width = 0;
 
-    for (size_t i = 0; i < size; i++)
-        width += ((unsigned char)text[i] & 0xc0) != 0x80;
-    return is_utf8(text, size) ? width : size;
+    /* An invalid byte is shown as one character. */
+    for (size_t at = 0; at < size; width++) {
+        size_t valid = utf8_size((const uint8_t *)text + at, size - at);
+
+        at += valid > 0 ? valid : 1;
+    }
+    return width;
 }
 
 void cli_print_clean(FILE *out, const char *text, size_t size)

@@ -1,7 +1,7 @@
 /*
  * cli_print.h - prints a result as a table, CSV or JSON.
  *
- * TEXT    All output is UTF-8. Stored text that is not UTF-8 is shown as Latin-1.
+ * TEXT    All output is UTF-8. Invalid bytes in stored text are shown as Latin-1.
  * NAMES   Column names are made unique. The time has the first claim on its name, then fields, then
  *         tags. A column whose name is taken gets "::field" or "::tag" appended until it is unique.
  */

@@ -11,6 +11,7 @@
 #include "client/cli/output/cli_print.h"
 #include "client/cli/read/formula.h"
 #include "client/common/formats/line_write.h"
+#include "storage/base/utf8.h"
 #include "storage/query/marker.h"
 #include "storage/text/encoding.h"
 #include "storage/text/quoted_text.h"
@@ -419,11 +420,9 @@ static void widen(struct bytes *line)
     struct bytes wide = {.failed = line->failed};
 
     for (size_t i = 0; i < line->size; i++) {
-        uint8_t byte = line->data[i];
+        char character[UTF8_SIZE_MAX];
 
-        if (byte >= 0x80)
-            bytes_put_u8(&wide, (uint8_t)(0xc0 | byte >> 6));
-        bytes_put_u8(&wide, byte >= 0x80 ? byte & 0xbf : byte);
+        bytes_put(&wide, character, utf8_encode(line->data[i], character));
     }
     bytes_put_text(&wide, ",\"encoding\":\"bytes\"");
     bytes_fini(line);

@@ -239,11 +239,9 @@ static enum err read_record(struct intake *intake, struct slice record)
             /* It may be the header, without which no row can be read. */
             return intake->json || intake->csv.state != CSV_ABOVE ? err : ERR_CORRUPT;
         }
-        bytes_clear(&intake->converted);
-        encoding_put_latin1(&intake->converted, record);
+        record = encoding_as_utf8(record, &intake->converted);
         if (intake->converted.failed)
-            return err_set(ERR_NO_MEMORY, "a record of %zu bytes", record.size);
-        record = (struct slice){(const char *)intake->converted.data, intake->converted.size};
+            return err_set(ERR_NO_MEMORY, "no memory to read a record as Latin-1");
     }
     if (record.size >= 3 && memcmp(record.data, "```", 3) == 0)
         return err_set(ERR_INVALID, "the line is a Markdown code fence: remove it");

@@ -10,6 +10,7 @@
 #endif
 
 #include "storage/text/decimal.h"
+#include "storage/text/hex.h"
 #include "storage/text/quote.h"
 
 /*
@@ -192,9 +193,9 @@ static bool make_scratch(struct text *text)
 static char hex_escape(const struct text *text, const char *at)
 {
     if (!text->parser->extended || text->end - at < 4 || at[0] != '\\' || at[1] != 'x' ||
-        !isxdigit((unsigned char)at[2]) || !isxdigit((unsigned char)at[3]))
+        hex_byte(at + 2) < 0)
         return 0;
-    return (char)strtol((const char[]){at[2], at[3], '\0'}, NULL, 16);
+    return (char)hex_byte(at + 2);
 }
 
 static const char *take_escaped_name(struct text *text, const char *at, enum name_kind kind,

@@ -51,15 +51,14 @@ enum err line_text_check_head(struct slice table, const struct tag *tags, size_t
 
 static enum err parse_latin1(struct line_parser *parser, struct line *line)
 {
+    struct slice text = encoding_as_utf8(parser->raw, &parser->converted);
     struct line_parse parse;
-    const char *text;
 
-    bytes_clear(&parser->converted);
-    encoding_put_latin1(&parser->converted, parser->raw);
+    if (text.data == parser->raw.data)
+        return ERR_OK;
     if (parser->converted.failed)
         return err_set(ERR_NO_MEMORY, "no memory to read a line as Latin-1");
-    text = (const char *)parser->converted.data;
-    return line_parse(parser, text, text + parser->converted.size, line, &parse);
+    return line_parse(parser, text.data, text.data + text.size, line, &parse);
 }
 
 enum err line_text_check(struct line_parser *parser, struct line *line)
@@ -75,7 +74,7 @@ enum err line_text_check(struct line_parser *parser, struct line *line)
         return err;
     if (parser->encoding == ENCODING_UTF8)
         return encoding_check("the line", parser->raw);
-    return encoding_valid(parser->raw) == parser->raw.size ? ERR_OK : parse_latin1(parser, line);
+    return parse_latin1(parser, line);
 }
 
 enum err line_text_refuse_key(struct slice table, const struct tag *tags, size_t count)

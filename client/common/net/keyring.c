@@ -17,6 +17,7 @@
 #include "client/common/net/site_ca.h"
 #include "storage/base/crc32c.h"
 #include "storage/disk/twin.h"
+#include "storage/text/hex.h"
 
 #define NODE_KEY  "node.key"
 #define SITE_KEY  "site.key"
@@ -69,15 +70,6 @@ static enum err lock_folder(const char *data_dir, int *ret_fd)
 
 /* ---- One file ------------------------------------------------------------------------------ */
 
-static char *put_hex(char *at, const void *data, size_t size)
-{
-    for (const uint8_t *byte = data; size-- > 0; byte++) {
-        *at++ = "0123456789abcdef"[*byte >> 4];
-        *at++ = "0123456789abcdef"[*byte & 15];
-    }
-    return at;
-}
-
 static enum err save(const char *data_dir, const char *name, struct slice contents)
 {
     uint32_t sum = crc32c(0, contents.data, contents.size);
@@ -87,7 +79,7 @@ static enum err save(const char *data_dir, const char *name, struct slice conten
 
     if (at == NULL)
         return err_set(ERR_NO_MEMORY, "%s", name);
-    *put_hex(put_hex(at, contents.data, contents.size), &sum, SUM_SIZE) = '\n';
+    *hex_encode(&sum, SUM_SIZE, hex_encode(contents.data, contents.size, at)) = '\n';
     err = twin_save(disk_system(), folder_of(data_dir).text, name, line.data, line.size);
     site_key_wipe(&line);
     return err;
@@ -107,11 +99,8 @@ static enum err decode(const uint8_t *line, size_t size, struct bytes *contents)
         return err_set(ERR_CORRUPT, "it is cut off");
     if (bytes_add(contents, size / 2) == NULL)
         return err_set(ERR_NO_MEMORY, "a key");
-    for (size_t i = 0; i < size; i += 2) {
-        int high = OPENSSL_hexchar2int(line[i]), low = OPENSSL_hexchar2int(line[i + 1]);
-
-        contents->data[i / 2] = (uint8_t)(high * 16 + low);
-    }
+    for (size_t i = 0; i < size; i += 2)
+        contents->data[i / 2] = (uint8_t)hex_byte((const char *)line + i);
     contents->size -= SUM_SIZE;
     memcpy(&sum, contents->data + contents->size, SUM_SIZE);
     return sum == crc32c(0, contents->data, contents->size)

@@ -12,6 +12,7 @@
 #include <uv.h>
 
 #include "storage/base/slice.h"
+#include "storage/text/hex.h"
 
 #define IPV6_FILE "/proc/net/if_inet6"
 
@@ -131,11 +132,8 @@ static enum err add_ipv6_line(struct local_addresses *addresses, const char *lin
     if (sscanf(line, "%32s %*s %*s %*s %8s %15s", digits, flags, interface) != 3 ||
         strlen(digits) != sizeof digits - 1)
         return ERR_OK;
-    for (size_t i = 0; i < sizeof address.v6.sin6_addr; i++) {
-        const char pair[] = {digits[2 * i], digits[2 * i + 1], '\0'};
-
-        address.v6.sin6_addr.s6_addr[i] = (uint8_t)strtoul(pair, NULL, 16);
-    }
+    for (size_t i = 0; i < sizeof address.v6.sin6_addr; i++)
+        address.v6.sin6_addr.s6_addr[i] = (uint8_t)hex_byte(digits + 2 * i);
     return add(addresses, &address.any, interface, (strtoul(flags, NULL, 16) & transient) != 0);
 }
 

@@ -12,6 +12,7 @@
 #include <unistd.h>
 
 #include "storage/base/rand.h"
+#include "storage/text/hex.h"
 
 enum { KEY_BITS = 2048, KEY_BITS_MAX = 4096, VALID_DAYS = 20 * 365, SECONDS_PER_DAY = 86400 };
 
@@ -22,10 +23,8 @@ struct opcua_fingerprint opcua_identity_fingerprint(struct slice chain)
     X509 *cert = chain.size > 0 ? d2i_X509(NULL, &end, (long)chain.size) : NULL;
     uint8_t hash[OPCUA_SHA256_DIGITS / 2];
 
-    if (cert != NULL && EVP_Digest(first, (size_t)(end - first), hash, NULL, EVP_sha256(), NULL)) {
-        for (size_t i = 0; i < sizeof hash; i++)
-            (void)snprintf(fingerprint.text + 2 * i, 3, "%02x", hash[i]);
-    }
+    if (cert != NULL && EVP_Digest(first, (size_t)(end - first), hash, NULL, EVP_sha256(), NULL))
+        (void)hex_encode(hash, sizeof hash, fingerprint.text);
     X509_free(cert);
     ERR_clear_error();
     return fingerprint;

@@ -6,6 +6,7 @@
 #include "storage/base/clk.h"
 #include "storage/base/slice.h"
 #include "storage/text/amount.h"
+#include "storage/text/hex.h"
 
 #define SCHEME "millrace://"
 #define HEX    "0123456789abcdefABCDEF"
@@ -58,11 +59,9 @@ static bool decode(char *text)
         *out = *text;
         if (*text != '%')
             continue;
-        if (strspn(text + 1, HEX) < 2)
+        if (hex_byte(text + 1) <= 0)
             return false;
-        *out = (char)strtol((const char[]){text[1], text[2], '\0'}, NULL, 16);
-        if (*out == '\0')
-            return false;
+        *out = (char)hex_byte(text + 1);
         text += 2;
     }
     *out = '\0';

@@ -9,7 +9,6 @@
 #include "client/common/payload/payload_edgex.h"
 #include "client/common/payload/payload_finish.h"
 #include "client/common/payload/payload_json.h"
-#include "client/common/payload/payload_latin1.h"
 #include "client/common/payload/payload_lines.h"
 #include "client/common/payload/payload_senml.h"
 #include "client/common/payload/payload_sparkplug.h"
@@ -222,12 +221,24 @@ static enum err decode_utf8(struct payload *payload, struct slice text)
     return is_other(payload, text) ? decode_other(payload, text) : decode_json(payload, text);
 }
 
+/* Whether bytes can be text: they have no control characters but tabs and line breaks. */
+static bool can_be_text(struct slice bytes)
+{
+    for (size_t i = 0; i < bytes.size; i++) {
+        unsigned char c = (unsigned char)bytes.data[i];
+
+        if (c < ' ' && c != '\t' && c != '\n' && c != '\r')
+            return false;
+    }
+    return true;
+}
+
 /* A few binary bytes can look like Latin-1, so they count as text only if a syntax or a rule says
  * so. */
 static enum err decode_latin1(struct payload *payload, struct slice bytes)
 {
     struct slice text = bytes;
-    enum err err = payload_latin1_convert(payload, &text);
+    enum err err = payload_build_utf8(payload, &text);
 
     if (err != ERR_OK)
         return err;
@@ -263,7 +274,7 @@ static enum err decode(struct payload *payload)
         return decode_utf8(payload, text);
     if (payload_edgex_is_cbor(text))
         err = payload_edgex_refuse_cbor();
-    else if (payload_latin1_is_text(text))
+    else if (can_be_text(text))
         err = decode_latin1(payload, text);
     payload->form = PAYLOAD_FORM_OTHER; /* Its scalars are not those in the message. */
     return err;

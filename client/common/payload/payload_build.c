@@ -94,6 +94,19 @@ enum err payload_build_alloc(struct payload *payload, size_t size, void **ret_me
     return ERR_OK;
 }
 
+enum err payload_build_utf8(struct payload *payload, struct slice *text)
+{
+    void *memory = NULL;
+    enum err err;
+
+    if (encoding_valid(*text) == text->size)
+        return ERR_OK;
+    err = payload_build_alloc(payload, encoding_to_utf8(*text, NULL), &memory);
+    if (err == ERR_OK)
+        *text = (struct slice){memory, encoding_to_utf8(*text, memory)};
+    return err;
+}
+
 static char *put(char *at, struct slice text)
 {
     return text.size > 0 ? mempcpy(at, text.data, text.size) : at;

@@ -145,6 +145,8 @@ void payload_build_reset(struct payload *payload);
 
 /** Get memory that lasts until the next message, aligned to 8 bytes. Errors: ERR_LIMIT. */
 MUST_CHECK enum err payload_build_alloc(struct payload *payload, size_t size, void **ret_memory);
+/** Replace a text by a copy in UTF-8 (encoding.h), unless it is UTF-8 already. */
+MUST_CHECK enum err payload_build_utf8(struct payload *payload, struct slice *text);
 /** Put three texts together in such memory. With two empty ones, this copies. */
 MUST_CHECK enum err payload_build_join(struct payload *payload, struct slice first,
                                        struct slice second, struct slice third,

@@ -5,9 +5,9 @@
 #include <stdlib.h>
 #include <strings.h>
 
+#include "client/common/formats/base64.h"
 #include "client/common/payload/payload_json.h"
 #include "client/common/payload/payload_type.h"
-#include "storage/text/base64.h"
 
 /* A list of envelopes with base64 has the most levels above its events. */
 enum { DEPTH_MAX = 4 };

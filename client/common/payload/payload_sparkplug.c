@@ -4,7 +4,6 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-#include "client/common/payload/payload_latin1.h"
 #include "client/common/payload/sparkplug.h"
 #include "storage/base/check.h"
 #include "storage/base/log_line.h"
@@ -296,7 +295,7 @@ static enum err add_scalar(struct payload *payload, const struct metric *metric,
         return ERR_OK;
     }
     if (field.type == FIELD_STRING)
-        err = payload_latin1_convert(payload, &field.text);
+        err = payload_build_utf8(payload, &field.text);
     if (err == ERR_OK)
         err = payload_build_shared_row(payload, own->time, &row);
     return err == ERR_OK ? payload_build_value(payload, row, &field) : err;
@@ -348,7 +347,7 @@ static bool complete(const struct walk *walk, const struct parent *parent, struc
 /* Give a metric that was sent with a name that of its field, and note it if this is a birth. */
 static enum err take_name(struct walk *walk, const struct parent *parent, struct metric *metric)
 {
-    enum err err = payload_latin1_convert(walk->payload, &metric->is.name);
+    enum err err = payload_build_utf8(walk->payload, &metric->is.name);
 
     metric->is.is_member = parent->depth > 0;
     if (err == ERR_OK && metric->is.is_member)

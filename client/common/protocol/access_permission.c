@@ -5,6 +5,7 @@
 #include <time.h>
 
 #include "client/common/protocol/access.h"
+#include "storage/text/quote.h"
 
 bool access_allows(const struct access_client *client, unsigned roles, struct slice database)
 {
@@ -35,16 +36,12 @@ static const char *role_name(unsigned roles)
 
 static enum err refuse_expired(const struct access_client *client, const uint8_t *hash)
 {
-    time_t expires_s = client->dates[access_token_at(client, hash)].expires_s;
-    char date[sizeof "2000-01-01T00:00:00Z"] = "";
-    struct tm parts;
+    int64_t expires_s = client->dates[access_token_at(client, hash)].expires_s;
 
-    if (gmtime_r(&expires_s, &parts) != NULL)
-        (void)strftime(date, sizeof date, "%Y-%m-%dT%H:%M:%SZ", &parts);
     return err_set(ERR_DENIED,
                    "authentication failed: this token of client %s expired at %s; an admin can "
                    "issue a new one with millrace token add",
-                   client->name, date);
+                   client->name, quote_time_s(expires_s).text);
 }
 
 enum err access_judge(const struct access *access, const struct access_key *key, unsigned roles,

@@ -2,6 +2,7 @@
 
 #include "storage/base/check.h"
 #include "storage/text/encoding.h"
+#include "storage/text/hex.h"
 #include "storage/text/quote.h"
 
 enum { ROW_OVERHEAD = 64 };
@@ -122,7 +123,6 @@ static void add_text(struct line *row, enum column column, struct slice text)
 
 static void add_bytes(struct line *row, enum column column, struct slice text, char **space)
 {
-    static const char digits[] = "0123456789abcdef";
     size_t size = hex_size(text);
 
     if (size == 0) {
@@ -130,10 +130,7 @@ static void add_bytes(struct line *row, enum column column, struct slice text, c
         return;
     }
     add_field(row, column + 1)->text = (struct slice){*space, size};
-    for (size_t i = 0; i < text.size; i++) {
-        *(*space)++ = digits[(uint8_t)text.data[i] >> 4];
-        *(*space)++ = digits[(uint8_t)text.data[i] & 15];
-    }
+    *space = hex_encode(text.data, text.size, *space);
 }
 
 /* Begin a row with its series and its state. `*ret_space` gets `more` bytes for the caller. */
@@ -207,14 +204,6 @@ enum err dead_letter_row(const struct dead_letter *letter, struct bytes *scratch
 
 /* ---- Reading ------------------------------------------------------------------------------- */
 
-/* Returns 16 for a character that is not a hexadecimal digit. */
-static unsigned digit_of(char c)
-{
-    return c >= '0' && c <= '9'   ? (unsigned)(c - '0')
-           : c >= 'a' && c <= 'f' ? (unsigned)(c - 'a' + 10)
-                                  : 16;
-}
-
 /* `forms` are a text and its hexadecimal form. False: the latter is invalid. */
 static bool read_bytes(const struct line_field *forms, char **space, struct slice *ret_text)
 {
@@ -222,11 +211,11 @@ static bool read_bytes(const struct line_field *forms, char **space, struct slic
 
     *ret_text = hex.size == 0 ? forms[0].text : (struct slice){*space, hex.size / 2};
     for (size_t i = 0; i + 1 < hex.size; i += 2) {
-        unsigned high = digit_of(hex.data[i]), low = digit_of(hex.data[i + 1]);
+        int byte = hex_byte(hex.data + i);
 
-        if (high > 15 || low > 15)
+        if (byte < 0)
             return false;
-        *(*space)++ = (char)(high << 4 | low);
+        *(*space)++ = (char)byte;
     }
     return hex.size % 2 == 0;
 }

@@ -1,7 +1,7 @@
 #include "client/common/protocol/invitation_token.h"
 
+#include "client/common/formats/base64.h"
 #include "storage/base/crc32c.h"
-#include "storage/text/base64.h"
 
 #define PREFIX   "mrj_"
 #define ALPHABET "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_"

@@ -6,6 +6,7 @@
 
 #include "storage/base/check.h"
 #include "storage/base/utf8.h"
+#include "storage/text/hex.h"
 
 enum { MATCHES = 1, CONTINUES = 2 };
 
@@ -52,11 +53,10 @@ static long take_byte(const char **at, const char *end)
 {
     const char *text = (*at)++;
 
-    if (*text != '%' || end - text < 3 || !isxdigit((uint8_t)text[1]) ||
-        !isxdigit((uint8_t)text[2]))
+    if (*text != '%' || end - text < 3 || hex_byte(text + 1) < 0)
         return (uint8_t)*text;
     *at += 2;
-    return strtol((char[]){text[1], text[2], '\0'}, NULL, 16);
+    return hex_byte(text + 1);
 }
 
 static bool is_same_name(const char *a, const char *a_end, const char *b, const char *b_end)

@@ -4,6 +4,7 @@
 
 #include "client/common/payload/payload_build.h"
 #include "storage/base/integers.h"
+#include "storage/text/hex.h"
 #include "storage/text/number_text.h"
 
 #define TOO_MANY    "it has more than 1024 elements and members"
@@ -85,11 +86,8 @@ static void put(struct walk *walk, enum field_type type, uint64_t bits, struct s
 /* The standard demands UTF-8, but PLCs pass on the bytes of their Latin-1 strings. */
 static void put_text(struct walk *walk, struct slice text)
 {
-    if (text.size <= OPCUA_TEXT_MAX && encoding_valid(text) < text.size) {
-        bytes_clear(&walk->text);
-        encoding_put_latin1(&walk->text, text);
-        text = bytes_text(&walk->text);
-    }
+    if (text.size <= OPCUA_TEXT_MAX)
+        text = encoding_as_utf8(text, &walk->text);
     if (walk->text.failed || text.size > OPCUA_TEXT_MAX)
         fail(walk, walk->text.failed ? NO_MEMORY : TOO_LONG);
     put(walk, FIELD_STRING, 0, text);
@@ -97,11 +95,11 @@ static void put_text(struct walk *walk, struct slice text)
 
 static void put_hex(struct walk *walk, const UA_ByteString *bytes)
 {
+    size_t size = min_size(bytes->length, OPCUA_TEXT_MAX);
+
     bytes_clear(&walk->text);
-    for (size_t i = 0; i < min_size(bytes->length, OPCUA_TEXT_MAX); i++) {
-        bytes_put_u8(&walk->text, (uint8_t) "0123456789abcdef"[bytes->data[i] >> 4]);
-        bytes_put_u8(&walk->text, (uint8_t) "0123456789abcdef"[bytes->data[i] & 15]);
-    }
+    if (size > 0 && bytes_add(&walk->text, 2 * size) != NULL)
+        (void)hex_encode(bytes->data, size, (char *)walk->text.data);
     put_text(walk, bytes_text(&walk->text));
 }
 

@@ -36,7 +36,7 @@ void arrow_column_fini(struct arrow_column *column)
     free(column->values);
     bytes_fini(&column->text);
     bytes_fini(&column->starts);
-    hash_index_fini(&column->index);
+    key_index_fini(&column->index);
     *column = (struct arrow_column){.kind = column->kind};
 }
 
@@ -76,14 +76,6 @@ void arrow_column_set_bool(struct arrow_column *column, uint32_t row, bool value
         set_bit(column->values, row);
 }
 
-void arrow_column_put_text(struct bytes *out, struct slice text)
-{
-    if (encoding_valid(text) == text.size)
-        bytes_put(out, text.data, text.size);
-    else
-        encoding_put_latin1(out, text);
-}
-
 static uint32_t string_count(const struct arrow_column *column)
 {
     return (uint32_t)(column->starts.size / sizeof(int32_t));
@@ -103,8 +95,9 @@ static enum err check_text(const struct arrow_column *column)
     return column->text.failed || column->starts.failed ? no_memory() : ERR_OK;
 }
 
-static struct slice string_at(const struct arrow_column *column, uint32_t at)
+static struct slice string_at(const void *owner, uint32_t at)
 {
+    const struct arrow_column *column = owner;
     const uint32_t *starts = (const void *)column->starts.data;
     size_t end = at + 1 < string_count(column) ? starts[at + 1] : column->text.size;
 
@@ -113,25 +106,19 @@ static struct slice string_at(const struct arrow_column *column, uint32_t at)
 
 static bool find_entry(const struct arrow_column *column, struct slice text, uint32_t *ret_entry)
 {
-    struct hash_cursor cursor = hash_index_find(&column->index, key_hash(text.data, text.size));
-
-    while (column->starts.data != NULL && hash_index_next(&column->index, &cursor, ret_entry)) {
-        if (slice_equal_short(string_at(column, *ret_entry), text))
-            return true;
-    }
-    return false;
+    *ret_entry =
+        key_index_find(&column->index, column, string_at, text, key_hash(text.data, text.size));
+    return *ret_entry != KEY_INDEX_NONE;
 }
 
 /* Entries must differ after their conversion to UTF-8. */
 static enum err add_entry(struct arrow_column *column, struct slice stored, uint32_t *ret_entry)
 {
     struct bytes buffer = {0};
-    struct slice text;
+    struct slice text = encoding_as_utf8(stored, &buffer);
     enum err err = ERR_OK;
 
-    arrow_column_put_text(&buffer, stored);
-    text = (struct slice){(const char *)buffer.data, buffer.size};
-    if (buffer.failed) {
+    if (buffer.failed || key_index_reserve(&column->index, 1) != ERR_OK) {
         err = no_memory();
     } else if (!find_entry(column, text, ret_entry)) {
         *ret_entry = string_count(column);
@@ -139,7 +126,7 @@ static enum err add_entry(struct arrow_column *column, struct slice stored, uint
         bytes_put(&column->text, text.data, text.size);
         err = check_text(column);
         if (err == ERR_OK)
-            err = hash_index_add(&column->index, key_hash(text.data, text.size), *ret_entry);
+            key_index_add(&column->index, key_hash(text.data, text.size), *ret_entry);
     }
     bytes_fini(&buffer);
     return err;
@@ -155,7 +142,7 @@ enum err arrow_column_set_text(struct arrow_column *column, uint32_t from, uint3
         for (uint32_t row = from; row < to; row++) {
             set_bit(column->valid, row);
             begin_string(column, row);
-            arrow_column_put_text(&column->text, text);
+            encoding_put_utf8(&column->text, text);
         }
         return check_text(column);
     }

@@ -14,8 +14,8 @@
 #define CLIENT_LIB_ARROW_ARROW_COLUMN_H
 
 #include "client/common/protocol/statement.h"
-#include "client/lib/hash_index.h"
 #include "client/millrace_arrow.h"
+#include "storage/base/key_index.h"
 
 /** To initialize a column, zero it and set its kind. */
 struct arrow_column {
@@ -24,7 +24,7 @@ struct arrow_column {
     void *values;   /* Owned: 8 bytes, a bit or a dictionary index for each row. */
     /* Owned. The strings, or those of the dictionary, and an int32_t for the start of each. */
     struct bytes text, starts;
-    struct hash_index index; /* Finds the entries of the dictionary. */
+    struct key_index index; /* Finds the entries of the dictionary. */
 };
 
 /** Allocate the buffers for a batch of up to `rows` rows. Errors: ERR_NO_MEMORY. */
@@ -52,9 +52,6 @@ void arrow_column_set_bool(struct arrow_column *column, uint32_t row, bool value
 /** Set the rows [from, to) of a string or dictionary column. ERR_NO_MEMORY, ERR_LIMIT. */
 MUST_CHECK enum err arrow_column_set_text(struct arrow_column *column, uint32_t from, uint32_t to,
                                           struct slice text);
-
-/** Append text as UTF-8. */
-void arrow_column_put_text(struct bytes *out, struct slice text);
 
 /* If one of the following returns ERR_NO_MEMORY, the caller releases the struct array or schema. */
 

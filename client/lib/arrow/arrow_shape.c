@@ -3,6 +3,8 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "storage/text/encoding.h"
+
 #define BIT(kind) (1u << (kind))
 #define NUMBERS   (BIT(FIELD_FLOAT) | BIT(FIELD_INT) | BIT(FIELD_UINT))
 
@@ -260,7 +262,7 @@ static enum err choose_title(struct arrow_shape *shape, uint32_t at)
         if (number++ > 0)
             (void)snprintf(suffix, sizeof suffix, "_%u", number - 1);
         bytes_clear(&title);
-        arrow_column_put_text(&title, slice_from_text(column->name));
+        encoding_put_utf8(&title, slice_from_text(column->name));
         bytes_put(&title, suffix, strlen(suffix) + 1);
     } while (!title.failed && is_taken(shape, at, (const char *)title.data));
     column->title = (char *)title.data;

@@ -109,7 +109,7 @@ class Column(NamedTuple):
 
 
 def to_text(raw: bytes) -> str:
-    """Decode as queries do: what is not UTF-8 is Latin-1."""
+    """A text that is not UTF-8 is Latin-1 as a whole. Paths and merges of existing exports depend on that."""
     try:
         return raw.decode()
     except UnicodeDecodeError:

@@ -7,9 +7,9 @@
 #include <string.h>
 #include <strings.h>
 
+#include "client/common/formats/base64.h"
 #include "client/common/net/token.h"
 #include "node/api/http/http_internal.h"
-#include "storage/text/base64.h"
 
 /* Keep what a token is known by. A text that cannot be hashed is known to nobody. */
 static void take_token(struct access_key *key, const char *token, size_t size)

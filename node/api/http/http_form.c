@@ -1,5 +1,7 @@
 #include "node/api/http/http_form.h"
 
+#include "storage/text/hex.h"
+
 /* Return the offset of the first `sign` from `at` on, or the size of the text if there is none. */
 static size_t find(struct slice text, size_t at, char sign)
 {
@@ -76,14 +78,6 @@ struct slice http_form_find_part(struct slice body, const char *name)
     return (struct slice){0};
 }
 
-static int hex_value(char c)
-{
-    if ('0' <= c && c <= '9')
-        return c - '0';
-    c = (char)(c | 0x20);
-    return 'a' <= c && c <= 'f' ? c - 'a' + 10 : -1;
-}
-
 bool http_form_decode(struct slice value, char *text, size_t capacity)
 {
     size_t size = 0;
@@ -92,13 +86,10 @@ bool http_form_decode(struct slice value, char *text, size_t capacity)
         int c = value.data[at] == '+' ? ' ' : (unsigned char)value.data[at];
 
         if (c == '%') {
-            int high = at + 2 < value.size ? hex_value(value.data[at + 1]) : -1;
-            int low = high < 0 ? -1 : hex_value(value.data[at + 2]);
-
-            c = low < 0 ? 0 : high * 16 + low;
+            c = at + 2 < value.size ? hex_byte(value.data + at + 1) : -1;
             at += 2;
         }
-        if (c == 0 || size + 1 == capacity) {
+        if (c <= 0 || size + 1 == capacity) {
             text[0] = '\0';
             return false;
         }

@@ -3,6 +3,7 @@
 #include <stdio.h>
 
 #include "storage/base/clk.h"
+#include "storage/base/utf8.h"
 #include "storage/catalog/pattern.h"
 #include "storage/text/quote.h"
 
@@ -109,17 +110,6 @@ static bool take_digits(char **at, unsigned count, unsigned base, uint32_t *numb
     return true;
 }
 
-static char *put_character(char *to, uint32_t code)
-{
-    static const uint8_t starts[] = {0, 0xc0, 0xe0, 0xf0};
-    int more = (code >= 0x80) + (code >= 0x800) + (code >= 0x10000);
-
-    *to++ = (char)(starts[more] | code >> 6 * more);
-    while (more-- > 0)
-        *to++ = (char)(0x80 | (code >> 6 * more & 0x3f));
-    return to;
-}
-
 /* Decode the escape after a backslash. The result is never longer, so this works in place. */
 static bool take_escape(char **at, char **to)
 {
@@ -134,7 +124,7 @@ static bool take_escape(char **at, char **to)
     } else if (kind == 'u' || kind == 'U') {
         if (!take_digits(at, kind == 'u' ? 4 : 8, 16, &code) || code > 0x10ffff)
             return false;
-        *to = put_character(*to, code);
+        *to += utf8_encode(code, *to);
     } else {
         if (!take_digits(at, kind == 'x' ? 2 : 3, kind == 'x' ? 16 : 8, &code) || code > 0xff)
             return false;

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "node/query/promql/parse/promql_duration.h"
+#include "storage/base/utf8.h"
 #include "storage/text/quote.h"
 #include "storage/text/rfc3339.h"
 
@@ -89,14 +90,12 @@ static uint32_t take_code(const char **at)
 
 void promql_parameter_unescape(char *name)
 {
-    static const uint8_t starts[] = {0, 0xc0, 0xe0, 0xf0};
     char plain[NAME_SIZE_MAX + 1], *to = plain;
 
     if (strncmp(name, "U__", 3) != 0 || name[3] == '\0' || strlen(name) > NAME_SIZE_MAX)
         return;
     for (const char *at = name + 3; *at != '\0';) {
         uint32_t code;
-        int more;
 
         if (*at != '_' || *++at == '_') {
             *to++ = *at++;
@@ -105,10 +104,7 @@ void promql_parameter_unescape(char *name)
         code = take_code(&at);
         if (code == 0)
             return;
-        more = (code >= 0x80) + (code >= 0x800) + (code >= 0x10000);
-        *to++ = (char)(starts[more] | code >> 6 * more);
-        while (more-- > 0)
-            *to++ = (char)(0x80 | (code >> 6 * more & 0x3f));
+        to += utf8_encode(code, to);
     }
     *to++ = '\0';
     memcpy(name, plain, (size_t)(to - plain));

@@ -2,9 +2,9 @@
 
 #include <stdlib.h>
 
+#include "client/common/formats/base64.h"
 #include "node/write/decode/otlp_name.h"
 #include "node/write/decode/protobuf_fields.h"
-#include "storage/text/base64.h"
 #include "storage/text/encoding.h"
 #include "storage/text/number_text.h"
 #include "storage/text/quote.h"

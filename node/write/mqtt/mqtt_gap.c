@@ -6,20 +6,11 @@
 #include "client/common/monitoring/problem.h"
 #include "storage/base/check.h"
 #include "storage/base/integers.h"
+#include "storage/text/quote.h"
 
-struct moment {
-    char text[32];
-};
-
-static struct moment moment_of(int64_t unix_s)
+static struct quote moment_of(int64_t unix_s)
 {
-    struct moment moment = {"an unknown time"};
-    time_t time = (time_t)unix_s;
-    struct tm parts;
-
-    if (unix_s > 0 && gmtime_r(&time, &parts) != NULL)
-        (void)strftime(moment.text, sizeof moment.text, "%Y-%m-%dT%H:%M:%SZ", &parts);
-    return moment;
+    return unix_s > 0 ? quote_time_s(unix_s) : (struct quote){"an unknown time"};
 }
 
 int64_t mqtt_gap_seconds(struct mqtt_gap gap)

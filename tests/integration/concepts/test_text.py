@@ -83,6 +83,17 @@ def test_every_encoding_gives_the_same_rows(site):
     assert "invalid encoding" in node.post("/write?db=same&encoding=koi8", b"m v=1")[1]
 
 
+def test_latin1_elsewhere_in_a_line_does_not_change_its_series(site, tmp_path):
+    line = "oven,room=Küche ".encode() + b'unit="%sC" %d'
+    write(site.nodes[0], "/write?db=mixed&encoding=latin1", line % (b"", 0))
+    write(site.nodes[0], "/write?db=mixed&encoding=latin1", line % (b"\xb0", 1))
+    run(site, "write", "--db", "mixed", "--encoding", "latin1", data=line % (b"\xb0", 2))
+    (tmp_path / "oven.csv").write_bytes("time,room,unit\n3,Küche,".encode() + b"\xb0C\n")
+    run(site, "import", "--db", "mixed", "--encoding", "latin1", "--table", "oven", "--tags", "room",
+        "--precision", "ns", str(tmp_path / "oven.csv"))
+    assert lines(site, "mixed") == [line % (b"", 0), *(line % ("°".encode(), at) for at in (1, 2, 3))]
+
+
 def test_utf16_is_read_from_a_datagram_and_named_on_a_stream(site):
     address, text = ("127.0.0.1", site.base + 4), 'm s="温" 1\n'
     with socket.create_connection(address) as stream:

@@ -1,4 +1,5 @@
 """What a query reads from the site: its cost must follow the question, and not the size of the table."""
+import itertools
 import re
 from concurrent.futures import ThreadPoolExecutor
 
@@ -29,6 +30,9 @@ def database(site):
         for table in "ab" for device in range(DEVICES) for step in range(STEPS))
     lines += "".join(f"many,id=n{n},kind={n if n % 2 else 'x'} f={n} 1\n" for n in range(400)).encode()
     lines += b"words,w=\x80'\\x f=1 1\nwords,w=\xc3\xb6 f=2 1\nwords,w=\xc3\x83\xc2\xb6 f=4 1\n"
+    lines += b"".join(b"mixed,w=%s f=1 1\n" % b"".join(spelling) for word in ("ü温°", "äöüß€")
+                      for spelling in itertools.product(*({c.encode(), c.encode("cp1252", "ignore") or c.encode()}
+                                                          for c in word)))
     done = site.run("write", "--db", "plant", "--encoding", "bytes", "--precision", "s", text=False, data=lines)
     assert done.returncode == 0, done.stderr
     must(site.run("write", "--db", "plant", "--precision", "s", data="a,device=stray temp=1 4102444800\n"))
@@ -215,6 +219,12 @@ def test_both_spellings_of_a_text_match_and_no_other(sql):
         for test in "w = %s", f"w IN (%s, {padding})", "w || '' = %s":
             assert sql(f"SELECT sum(f) FROM words WHERE {test}", word) == [(value,)]
         assert sql(f"SELECT sum(f) FROM words WHERE w NOT IN (%s, {padding})", word) == [(7 - value,)]
+
+
+@pytest.mark.parametrize("word, spellings", [("ü温°", 4), ("äöüß€", 32)])
+def test_text_finds_every_mixture_of_latin1_and_utf8(sql, word, spellings):
+    assert sql("SELECT count(*) FROM mixed WHERE w = %s", word) == [(spellings,)]
+    assert sql("SELECT count(*) FROM mixed WHERE w <> %s", word) == [(36 - spellings,)]
 
 
 @pytest.mark.parametrize("code", [*range(1, 32), *b"\"#$'/;\\", 127])

@@ -26,7 +26,8 @@ _LETTERS = {FLOAT: "d", INTEGER: "q", UNSIGNED: "Q", TIME: "q"}
 _OF_TABLE, _OF_TAG, _OF_CELLS = 1, 2, 3  # Where a column comes from, in the order of the schema.
 _BATCH_ROWS, _BATCH_BYTES = 65536, 8 << 20
 _SURVEY_CELLS = 1 << 17  # About a MiB of the response.
-_WINDOWS_1252 = {byte: bytes([byte]).decode("cp1252", "ignore") or chr(byte) for byte in range(0x80, 0xa0)}
+# From the surrogate that escapes an invalid byte to the character of that byte.
+_WINDOWS_1252 = {0xdc00 + byte: bytes([byte]).decode("cp1252", "ignore") or chr(byte) for byte in range(0x80, 0x100)}
 
 
 class Shape(NamedTuple):
@@ -67,7 +68,7 @@ def decode(text: bytes) -> str:
     try:
         return text.decode()
     except UnicodeDecodeError:
-        return text.decode("latin-1").translate(_WINDOWS_1252)
+        return text.decode(errors="surrogateescape").translate(_WINDOWS_1252)
 
 
 def _strings(values: list[Any]) -> tuple[memoryview, memoryview]:

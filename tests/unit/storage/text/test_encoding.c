@@ -55,9 +55,21 @@ Test(encoding, latin1_has_the_signs_of_windows)
 {
     struct bytes out = {0};
 
-    encoding_put_latin1(&out, TEXT("K\xf6ln \xb0 \x80\x96\x9f\xff"));
+    encoding_put_utf8(&out, TEXT("K\xf6ln \xb0 \x80\x96\x9f\xff"));
     cr_assert(slice_equal(of(&out), TEXT("Köln ° €–Ÿÿ")));
     bytes_fini(&out);
+}
+
+Test(encoding, only_invalid_bytes_are_converted)
+{
+    const struct slice mixed = TEXT("Küche \xb0\xc3温\xed\xa0\x80\xe2\x82"), valid = TEXT("Küche");
+    const struct slice expected = TEXT("Küche °Ã温í\xc2\xa0€â‚");
+    struct bytes scratch = {0};
+
+    cr_assert_eq(encoding_to_utf8(mixed, NULL), expected.size);
+    cr_assert(slice_equal(encoding_as_utf8(mixed, &scratch), expected));
+    cr_assert_eq(encoding_as_utf8(valid, &scratch).data, valid.data);
+    bytes_fini(&scratch);
 }
 
 Test(encoding, agrees_with_jansson_and_always_makes_json)

@@ -498,6 +498,6 @@ Test(decode_lines, a_line_that_only_begins_with_a_known_head_has_its_own_series)
     settle();
     cr_assert_eq(result.accepted, 7);
     cr_assert_str_eq(errors[0].text, "no fields after \"t,k=a\"");
-    cr_assert_eq(ingest->cache.count, 6); /* The last line is Latin-1, its head too. */
+    cr_assert_eq(ingest->cache.count, 5); /* Latin-1 in a field leaves the head as it is. */
     close_ingest();
 }

@@ -1,10 +1,10 @@
 /*
- * base64.h - encodes and decodes base64 with the standard alphabet (RFC 4648).
+ * base64.h - encodes and decodes base64 with the standard alphabet (RFC 4648), through OpenSSL.
  *
  * Thread   Any.
  */
-#ifndef STORAGE_TEXT_BASE64_H
-#define STORAGE_TEXT_BASE64_H
+#ifndef CLIENT_COMMON_FORMATS_BASE64_H
+#define CLIENT_COMMON_FORMATS_BASE64_H
 
 #include "storage/base/bytes.h"
 
