@@ -47,71 +47,41 @@ sim_test(leaders 100 --leaders)
 sim_test(members 1200 --members)
 sim_test(writers 80 --writers)
 
-# A replica with a long uncommitted tail takes a snapshot, and its vote is needed at once.
-add_test(NAME sim.rejoin_long_tail COMMAND millrace-sim --seeds 20261707 1 --rejoin)
-set_tests_properties(sim.rejoin_long_tail PROPERTIES LABELS sim TIMEOUT 600)
-
-# A replica loads a manifest that has version 12 only while a compaction is pending.
-add_test(NAME sim.store_retired_length COMMAND millrace-sim --seeds 20270439 1 --store)
-set_tests_properties(sim.store_retired_length PROPERTIES LABELS sim TIMEOUT 600)
-
-# The simulator itself: without RULE, `seeds` from SEED on have to find it. Takes RULE:SEED...
-function(sim_finds kind seeds finding)
+# The simulator itself: without RULE, it has to report `finding`. Takes RULE:SEED..., and RULE is
+# appended to `options`. The search starts at a seed that is known to find it, and ends at the first
+# finding. If a change makes such a test slow, put the seed that it prints here.
+function(sim_finds name options finding)
     if(SANITIZE) # What a seed finds is the same in each build.
         return()
     endif()
+    separate_arguments(options)
     foreach(pair ${ARGN})
         string(REPLACE ":" ";" pair ${pair})
         list(POP_FRONT pair rule seed)
-        add_test(NAME sim.${kind}_without_${rule}
-            COMMAND millrace-sim --seeds ${seed} ${seeds} --${kind}-off ${rule})
-        set_tests_properties(sim.${kind}_without_${rule} PROPERTIES
+        add_test(NAME sim.${name}_without_${rule}
+            COMMAND millrace-sim --seeds ${seed} 8000 --jobs 1 --stop ${options} ${rule})
+        set_tests_properties(sim.${name}_without_${rule} PROPERTIES
             LABELS sim TIMEOUT 600 PASS_REGULAR_EXPRESSION "${finding}")
     endforeach()
 endfunction()
 
 set(any ": [1-9][0-9]* findings")
-sim_finds(guards 100 "${any}" COMMIT:1)
-sim_finds(clock 20 "CLOCK: " MEDIAN:1 WRITTEN:1 FRESH:1 SLEPT:1 RAN:1)
-sim_finds(files 6 "Too many open files|FILES: " CODE:1 WAIT:1 CACHE:1)
-sim_finds(disks 1 "DISKS: " LEAVE:7 SHY:64 COMPARE:3 HOLD:63 PROBE:43 FIT:2 ORDERS:11 RESERVE:5
-    REFUSE:26 BACKLOG:62)
-sim_finds(charter 4 "${any}" NODES:16 SHARDS:9 PRODUCERS:1 START:9 LEARN:18 PEERS:1)
-sim_finds(witness 4 "${any}" OLD:1 POSITION:1 REMEMBER:7 GRACE:1 FORK:7 LAST:7 GENERATION:1)
-sim_finds(leaders 1 "LEADERS: " DECLINE:12 GATHER:1 UNWELL:11 PROBATION:3 INVITE:8 STALL:92)
-
-# The same with changing members. The search starts at a seed that is known to find it, and ends at
-# the first finding. If a change makes such a test slow, put the seed that it prints here.
-function(sim_members_finds kind mode)
-    if(SANITIZE)
-        return()
-    endif()
-    foreach(pair ${ARGN})
-        string(REPLACE ":" ";" pair ${pair})
-        list(POP_FRONT pair rule seed)
-        add_test(NAME sim.members_without_${rule}
-            COMMAND millrace-sim --seeds ${seed} 8000 --jobs 1 --stop ${mode} --${kind}-off ${rule})
-        set_tests_properties(sim.members_without_${rule} PROPERTIES
-            LABELS sim TIMEOUT 600 PASS_REGULAR_EXPRESSION "${any}")
-    endforeach()
-endfunction()
-
-sim_members_finds(guards --members SELF:2 QUORUM:138 SLOT:19 FOUNDER:1 EXPIRE:1 DEAD:62 SOLE:245
-    SPLIT:1 VOTE:1 LEARNER:14725)
-sim_members_finds(guards --members-off=SEAL ALONE:13)
-sim_members_finds(members --members ADMIT:1 LOST:3 EARLY:725 SURPLUS:3083 TAIL:2556 DROP:1 REPORT:853
-    LIST:9 CONFIRM:8 FENCE:2651 MANAGE:161 VERIFY:5)
-
-# The same for the library's rules. Each search ends at its first finding, within a few seeds.
-foreach(rule EMPTY DEADLINE IDS)
-    if(SANITIZE)
-        break()
-    endif()
-    add_test(NAME sim.writers_without_${rule}
-        COMMAND millrace-sim --seeds 1 200 --jobs 1 --stop --writers-off ${rule})
-    set_tests_properties(sim.writers_without_${rule} PROPERTIES
-        LABELS sim TIMEOUT 600 PASS_REGULAR_EXPRESSION "LATE: |SERIES: |unknown series id")
-endforeach()
+sim_finds(guards --guards-off "${any}" COMMIT:1)
+sim_finds(clock --clock-off "CLOCK: " MEDIAN:1 WRITTEN:1 FRESH:1 SLEPT:1 RAN:1)
+sim_finds(files --files-off "Too many open files|FILES: " CODE:1 WAIT:1 CACHE:1)
+sim_finds(disks --disks-off "DISKS: " LEAVE:7 SHY:64 COMPARE:3 HOLD:63 PROBE:43 FIT:2 ORDERS:11
+    RESERVE:5 REFUSE:26 BACKLOG:62)
+sim_finds(charter --charter-off "${any}" NODES:16 SHARDS:11 PRODUCERS:1 START:9 LEARN:18 PEERS:1)
+sim_finds(witness --witness-off "${any}" OLD:1 POSITION:1 REMEMBER:7 GRACE:1 FORK:7 LAST:7
+    GENERATION:1)
+sim_finds(leaders --leaders-off "LEADERS: " DECLINE:12 GATHER:1 UNWELL:11 PROBATION:3 INVITE:8
+    STALL:92)
+sim_finds(members "--members --guards-off" "${any}" SELF:2 QUORUM:138 SLOT:19 FOUNDER:1 EXPIRE:1
+    DEAD:62 SOLE:245 SPLIT:1 VOTE:1 LEARNER:14725)
+sim_finds(members "--members-off SEAL --guards-off" "${any}" ALONE:21)
+sim_finds(members --members-off "${any}" ADMIT:1 LOST:3 EARLY:725 SURPLUS:3083 TAIL:2556 DROP:1
+    REPORT:906 LIST:13 CONFIRM:19 FENCE:2651 MANAGE:161 VERIFY:5)
+sim_finds(writers --writers-off "LATE: |SERIES: |unknown series id" EMPTY:1 DEADLINE:1 IDS:4)
 
 # The sender of an uplink against models of a site and a center. Each safeguard must be missed.
 add_executable(millrace-uplink-sim uplink/model_center.c uplink/model_main.c uplink/model_site.c)
@@ -134,7 +104,7 @@ endforeach()
 add_executable(millrace-identity-sim uplink/identity_main.c)
 target_link_libraries(millrace-identity-sim PRIVATE uplink_core warnings)
 sim_search(identity millrace-identity-sim FIRST ${uplink_seeds})
-add_test(NAME sim.identity_open_claim COMMAND millrace-identity-sim 708 1) # An image has one.
+add_test(NAME sim.identity_open_claim COMMAND millrace-identity-sim 1 1 --open-claim)
 set_tests_properties(sim.identity_open_claim PROPERTIES LABELS sim TIMEOUT 600)
 foreach(rule history cycles)
     add_test(NAME sim.identity_without_${rule} COMMAND millrace-identity-sim 1 30 --without-${rule})

@@ -129,7 +129,7 @@ static void io_fatal(void *ctx, struct group *group, const char *what)
     sim_found(replica->node->sim, replica, what);
 }
 
-/* In one run of four, the first node is of a release whose groups are never idle. */
+/* In one run of four, the first node has settings under which its groups are never idle. */
 static bool idles(const struct sim_node *node)
 {
     return node->sim->options.idle && (node->sim->seed % 4 != 0 || node->server != 1);

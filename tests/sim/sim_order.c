@@ -264,7 +264,7 @@ struct buf *sim_order_entry(struct sim_replica *replica)
         .bytes_max = 1 << 20,
         .now_ns = INT64_MAX,
         .quiet_index = UINT64_MAX,
-        /* A new leader may not know the site's level yet, so the forms alternate. */
+        /* Logs of earlier releases order the older forms, so the forms alternate. */
         .extended = replica->store.index % 4 != 0,
         .sparse = replica->store.index % 4 == 3};
     struct seal_compaction compactions[SEAL_COMPACTIONS_MAX];

@@ -2,7 +2,7 @@
  * identity_main.c - millrace-identity-sim: runs uplink_identity.h and the registry between sites in
  * memory, over links that lose requests and responses.
  *
- *     millrace-identity-sim FIRST COUNT [--without-history | --without-cycles]
+ *     millrace-identity-sim FIRST COUNT [--without-history | --without-cycles | --open-claim]
  *
  * Each seed has one of three stories. Two gateways without a lease serve every uplink.
  *
@@ -11,6 +11,8 @@
  *     losses   The center of a lone site is rolled back, reinstalled, or loses its database. The
  *              site is never refused, and the center ends up with all of its rows.
  *     cycles   Sites send tables to each other. No cycle stays open, and nothing else is refused.
+ *
+ * --open-claim scripts a case of rivals that few seeds reach, in place of these stories.
  */
 #include <inttypes.h>
 #include <stdio.h>
@@ -57,7 +59,7 @@ struct site {
 
 static struct {
     struct rand random;
-    bool is_calm, without_cycles, checks_overwrites;
+    bool is_calm, without_cycles, checks_overwrites, loses_claims;
     uint64_t now_ns, numbers, values;
     struct site sites[SITES];
     struct disk image, center_image;
@@ -226,6 +228,8 @@ static enum err call_center(struct target *target, const struct registry_request
     struct registry registry;
     struct reader reader;
 
+    if (world.loses_claims)
+        return err_set(ERR_UNAVAILABLE, "a claim was lost");
     if (maybe_fail(gateway) != ERR_OK)
         return ERR_UNAVAILABLE;
     registry = open_registry(disk);
@@ -446,6 +450,31 @@ static void tell_rivals(void)
         check_has_all(chosen);
 }
 
+/* A site is cloned while its claim has no response, so both copies present the same claim. Each
+ * then writes the same row. */
+static void tell_open_claim(void)
+{
+    struct site *original = &world.sites[0], *clone = &world.sites[1];
+    const struct uplink_record *record = &original->gateways[0].identity.record;
+
+    world.is_calm = true;
+    step(&original->gateways[0]);
+    restart(original);
+    world.loses_claims = true;
+    step(&original->gateways[0]);
+    world.loses_claims = false;
+    CHECK(record->counter > 1);
+    CHECK(!record->accepted);
+    copy_disk(&clone->disk, &original->disk);
+    for (struct site *site = original; site <= clone; site++) {
+        restart(site);
+        write_row(site, 0);
+        step(&site->gateways[0]);
+    }
+    if (world.finding == NULL && (!original->disk.is_sent[0] || clone->refusal == 0))
+        world.finding = "not exactly the first copy is accepted";
+}
+
 static void tell_losses(void)
 {
     struct site *site = &world.sites[0];
@@ -519,9 +548,9 @@ static void tell_cycles(void)
     check_cycles();
 }
 
-static const char *run_seed(uint64_t seed, bool without_cycles)
+static const char *run_seed(uint64_t seed, bool without_cycles, bool open_claim)
 {
-    uint64_t story = seed % 3;
+    uint64_t story = open_claim ? 0 : seed % 3;
 
     memset(&world, 0, sizeof world);
     rows.count = 0;
@@ -533,7 +562,10 @@ static const char *run_seed(uint64_t seed, bool without_cycles)
         world.sites[i].center = i < (story == 0 ? COPIES : 1) ? &world.sites[CENTER] : NULL;
         install(&world.sites[i]);
     }
-    (story == 0 ? tell_rivals : story == 1 ? tell_losses : tell_cycles)();
+    if (open_claim)
+        tell_open_claim();
+    else
+        (story == 0 ? tell_rivals : story == 1 ? tell_losses : tell_cycles)();
     for (uint32_t i = 0; i < SITES; i++) {
         restart(&world.sites[i]);
         bytes_fini(&world.sites[i].disk.registry);
@@ -548,10 +580,12 @@ int main(int argc, char **argv)
     const char *option = argc > 3 ? argv[3] : "";
     bool without_history = strcmp(option, "--without-history") == 0;
     bool without_cycles = strcmp(option, "--without-cycles") == 0;
+    bool open_claim = strcmp(option, "--open-claim") == 0;
     uint64_t first, count, findings = 0;
 
-    if (argc != 3 + (without_history || without_cycles)) {
-        fputs("usage: millrace-identity-sim FIRST COUNT [--without-history | --without-cycles]\n",
+    if (argc != 3 + (without_history || without_cycles || open_claim)) {
+        fputs("usage: millrace-identity-sim FIRST COUNT [--without-history | --without-cycles | "
+              "--open-claim]\n",
               stderr);
         return 2;
     }
@@ -559,7 +593,7 @@ int main(int argc, char **argv)
     first = strtoull(argv[1], NULL, 10);
     count = strtoull(argv[2], NULL, 10);
     for (uint64_t seed = first; seed < first + count; seed++) {
-        const char *finding = run_seed(seed, without_cycles);
+        const char *finding = run_seed(seed, without_cycles, open_claim);
 
         if (finding != NULL && findings++ < 10)
             printf("seed %" PRIu64 ": %s\n", seed, finding);

@@ -7,8 +7,10 @@
 #include <stdlib.h>
 
 #include "storage/block/retire_command.h"
+#include "storage/compaction/manifest.h"
 #include "storage/segment/segment_cache.h"
 #include "storage/store_compact.h"
+#include "storage/store_damage.h"
 #include "storage/store_sweep.h"
 #include "tests/support/admit.h"
 #include "tests/support/seed.h"
@@ -224,6 +226,60 @@ Test(store_sweep, a_shard_with_more_series_than_a_command_spans_takes_several)
     cr_assert_lt(retired(), SERIES / 3);
     sweep();
     cr_assert_eq(retired(), SERIES / 3);
+}
+
+static uint16_t manifest_version(struct bytes *ret_manifest)
+{
+    uint64_t index;
+    struct reader reader;
+
+    bytes_clear(ret_manifest);
+    cr_assert_eq(store_manifest(replica.store, ret_manifest, &index), ERR_OK);
+    reader = reader_on(ret_manifest->data, ret_manifest->size);
+    (void)reader_u64(&reader); /* The magic number and the checksum. */
+    return reader_u16(&reader);
+}
+
+/* Retire the first of many series, so that the set ends in zeros. A pending compaction then raises
+ * the manifest to the version that omits them, and the next seal lowers it again. */
+static void pass_through_version_12(bool restarts, struct bytes *ret_manifest)
+{
+    struct compact_rules rules = {
+        .fanout = 2, .bytes_max = 1 << 20, .now_ns = INT64_MAX, .quiet_index = UINT64_MAX};
+    struct seal_compaction compactions[SEAL_COMPACTIONS_MAX];
+    struct seal_content content = {.compactions = compactions, .upgrades = true, .extended = true};
+
+    for (int64_t time_ns = 0; time_ns < 2; time_ns++) {
+        for (char host[] = "a"; host[0] <= 'z'; host[0]++)
+            put("cpu", host, time_ns);
+        cr_assert_eq(store_rig_seal(&replica), ERR_OK, "%s", err_detail());
+    }
+    erase("cpu", "a", 0, 1);
+    sweep();
+    cr_assert_eq(retired(), 1);
+    cr_assert_eq(
+        store_plan_compactions(replica.store, &rules, compactions, &content.compaction_count),
+        ERR_OK);
+    apply(seal_order_entry(0, replica.log_count, &content));
+    cr_assert_eq(manifest_version(ret_manifest), MANIFEST_VERSION_FORGETTING);
+    if (restarts)
+        restart();
+    cr_assert_eq(store_rig_compact(&replica), ERR_OK, "%s", err_detail());
+    cr_assert_eq(store_rig_seal(&replica), ERR_OK, "%s", err_detail());
+    cr_assert_lt(manifest_version(ret_manifest), MANIFEST_VERSION_FORGETTING);
+}
+
+Test(store_sweep, a_replica_that_restarts_during_a_compaction_seals_the_same_manifest)
+{
+    struct bytes steady = {0}, restarted = {0};
+
+    pass_through_version_12(false, &steady);
+    tear_down();
+    set_up();
+    pass_through_version_12(true, &restarted);
+    cr_assert(slice_equal(bytes_slice(&steady), bytes_slice(&restarted)));
+    bytes_fini(&steady);
+    bytes_fini(&restarted);
 }
 
 /* ---- Any history --------------------------------------------------------------------------- */

@@ -242,11 +242,19 @@ Test(rejoin_stage, a_shard_that_kept_its_log_waits_only_for_what_it_had)
         cr_assert_eq(stage(), ERR_OK, "%s", err_detail());
         cr_assert_eq(state->staged.until, cases[i].until, "case %zu", i);
     }
+}
+
+/* A deposed leader has a long tail of an earlier term than the snapshot. If it waited for as many
+ * entries, a group that needs its vote would never elect a leader to send them. */
+Test(rejoin_stage, a_shard_does_not_wait_for_a_tail_that_was_never_committed)
+{
+    state->touched = true;
     listed[GROUP].state = REJOIN_BEHIND;
     state->own.last = 80;
-    state->own.last_term = state->staged.term - 1;
+    state->own.last_term = 3;
     cr_assert_eq(stage(), ERR_OK, "%s", err_detail());
-    cr_assert_eq(state->staged.until, state->staged.index, "its tail was never committed");
+    cr_assert(state->staged.term > state->own.last_term && state->staged.index < state->own.last);
+    cr_assert_eq(state->staged.until, state->staged.index);
 }
 
 /* Rounds are made until one is quick: only what is new comes again. */
