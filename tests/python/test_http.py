@@ -1,8 +1,7 @@
-"""What only the HTTP transport has to get right: proxies, broken responses, failover, old nodes and portability."""
+"""What only the HTTP transport has to get right: proxies, broken responses, failover and portability."""
 import ast
 import http.client
 import http.server
-import math
 import pathlib
 import sys
 import threading
@@ -11,12 +10,12 @@ import numpy as np
 import pytest
 
 import millrace
-from harness import Cluster, must, releases, run
+from harness import Cluster, must, run
 from transports import IS_NATIVE, http_url
 
 PACKAGE = pathlib.Path(millrace.__file__).parent
 TOKEN = "mrt_" + "5e" * 32
-NODE = {"X-Influxdb-Version": "1.8-millrace0.8.0", "Content-Type": "application/json"}
+NODE = {"X-Influxdb-Version": "1.8-millrace0.14.0", "Content-Type": "application/json"}
 
 
 class Proxy(http.server.ThreadingHTTPServer):
@@ -76,16 +75,14 @@ def cut(size):
 # ---- Broken responses ------------------------------------------------------------------------------------------------
 
 
-@pytest.mark.filterwarnings("ignore::millrace.QueryWarning")
-@pytest.mark.parametrize("is_json", [False, True])
-def test_a_truncated_result_is_fetched_again(db, far, proxy, is_json):
+def test_a_truncated_result_is_fetched_again(db, far, proxy):
     db.write_columns("t", range(5), {"v": range(5), "s": ["x"] * 5}, {"host": "a"})
-    proxy.hides_accept, sizes = is_json, []
+    sizes = []
     text = "SELECT * FROM t; SELECT count(v) FROM t GROUP BY host"
     proxy.faults = [cut(lambda body: sizes.append(len(body)))]
     whole = list(map(list, far.query_all(text)))
     assert whole == list(map(list, db.query_all(text)))
-    between_results = cut(lambda body: body.index(b"," if is_json else b"\x14" + bytes(9)) + 10)
+    between_results = cut(lambda body: body.index(b"\x14" + bytes(9)) + 10)
     for fault in between_results, *map(cut, [0, 1, sizes[0] // 2, sizes[0] - 1]):
         proxy.faults, proxy.requests = [fault], []
         assert list(map(list, far.query_all(text))) == whole
@@ -94,20 +91,14 @@ def test_a_truncated_result_is_fetched_again(db, far, proxy, is_json):
     assert list(far.promql("t_v", 1, precision="s")) == [(10**9, "t_v", "a", 4)]
 
 
-@pytest.mark.filterwarnings("error::millrace.QueryWarning")
-def test_text_that_json_cannot_express_gets_a_warning(site, address, far, proxy):
-    lines = b't,k=\xe4 v=1,s="a" 1\nt,k=a s="\xf6" 2\nu,k=\xc3\xa4 v=1 1'
+def test_text_that_is_not_utf8_arrives_and_json_is_no_result(site, address, far, proxy):
+    lines = b't,k=\xe4 v=1,s="a" 1\nt,k=a s="\xf6" 2'
     assert site.nodes[0].post(f"/write?encoding=bytes&db={address.rpartition('/')[2]}", lines)[0] == 204
     assert list(far.query("SELECT s FROM t GROUP BY k")) == [(2, "a", "ö"), (1, "ä", "a")]
-    proxy.hides_accept = True
-    for read in (lambda: far.query("SELECT s FROM t"), lambda: far.query("SELECT v FROM t GROUP BY k"),
-                 lambda: far.query("SHOW TAG VALUES WITH KEY = k"), lambda: list(far.stream("SELECT s FROM t")),
-                 lambda: far.write_frame("copy", far.stream("SELECT s FROM t"), tags=[])):
-        with pytest.warns(millrace.QueryWarning, match="not UTF-8") as caught:
-            read()
-        assert caught[0].filename == __file__
-    assert list(far.query("SELECT v FROM u GROUP BY k")) == [(1, "ä", 1)]
     assert list(far.promql("t_v", 1, precision="s")) == [(10**9, "t_v", "ä", 1)]
+    proxy.hides_accept = True
+    with pytest.raises(millrace.UnavailableError, match="pass on the headers Accept"):
+        far.query("SELECT s FROM t")
 
 
 def test_no_prefix_of_a_response_is_a_result_and_no_corruption_hangs(db, far, proxy):
@@ -231,33 +222,18 @@ def test_no_row_is_lost_when_the_node_in_use_is_killed(tmp_path):
             assert list(db.query("SELECT count(v), sum(v) FROM t")) == [(0, len(n) + 1, n.sum())]
 
 
-@releases.needs("0.7.0")
-@pytest.mark.filterwarnings("error::millrace.QueryWarning")
-def test_node_of_release_0_7_is_exact_or_says_so(tmp_path):
-    with Cluster(tmp_path, nodes=1, shards=1, programs=releases.programs("0.7.0")) as site:
-        with millrace.connect(http_url(site.start())) as db:
-            time = 1_700_000_000_123_456_789
-            db.write_columns("t", [time, time + 1], {
-                "b": [True, None], "f": [2.0, -0.0], "i": [-2**63, None], "s": ['a\\"\n', "水"],
-                "u": np.array([1, 2], "u8")}, {"host": "a\\ b"})
-            expected = [(time, True, 2.0, "a\\ b", -2**63, 'a\\"\n', 1), (time + 1, None, -0.0, "a\\ b", None, "水", 2)]
-            assert repr(list(db.query("SELECT * FROM t"))) == repr(list(db.stream("SELECT * FROM t"))) == repr(expected)
-            assert list(map(str, db.query("SELECT f, host, u FROM t").to_pandas().dtypes)) == [
-                "datetime64[ns, UTC]", "float64", "category", "uint64"]
-            assert repr(list(db.query("SELECT count(f), mean(f) FROM /t/"))) == "[(0, 't', 2, 1.0)]"
-            assert list(db.query("SHOW TAG KEYS")) == [("t", "host")]
-            assert list(db.promql("1 / 0", time)) == [(time // 10**6 * 10**6, math.inf)]
-            for columns, doubt in ("sum(f)", "may be floats"), ("i * 0.5", "may be floats"), ("s, f / i", "infinities"):
-                with pytest.warns(millrace.QueryWarning, match=doubt):
-                    db.query(f"SELECT {columns} FROM t")
-            for fields, tags in ({"f": math.inf}, {}), ({"f": 1.0}, {"host": "a\nb"}):
-                with pytest.raises(millrace.VersionError, match="0.8.0"):
-                    db.write("t", fields, tags)
-            # During a rolling upgrade, a batch for a new node may reach an old one.
-            db._handle.writer.sender.nodes.is_old = False
-            with pytest.raises(millrace.VersionError, match="0.8.0"):
-                db.write_columns("t", [1], {"f": [1.0]}, {"host": "a\nb"})
-            assert len(db.query("SELECT f FROM t")) == 2
+def test_a_node_before_0_14_is_skipped_or_refused(site, far, proxy):
+    def outdated(status, headers, body):
+        return status, headers | {"X-Influxdb-Version": "1.8-millrace0.9.0"}, body
+
+    proxy.faults = [outdated] * 5
+    for use in lambda: millrace.connect(proxy.url), lambda: far.query("SHOW DATABASES"), lambda: far.promql("1"):
+        with pytest.raises(millrace.VersionError, match="runs release 0.9.0.*upgrade the site"):
+            use()
+    with pytest.raises(millrace.TimedOutError, match="may or may not be stored.*upgrade the site"):
+        far.write_lines("t v=1 1")
+    with millrace.connect(f"{proxy.url},{http_url(site)}") as db:
+        assert list(db.promql("1", 0)) == [(0, 1)] and not proxy.faults
 
 
 # ---- Settings --------------------------------------------------------------------------------------------------------

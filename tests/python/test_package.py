@@ -20,7 +20,7 @@ import pandas as pd
 import pytest
 
 import millrace
-from harness import ROOT, Cluster, must, releases, run, wait_until
+from harness import ROOT, Cluster, must, run, wait_until
 from harness import millrace as cli
 from harness.tls import Pki, configure, settings
 from transports import IS_NATIVE, http_url, url
@@ -667,41 +667,6 @@ def test_connection_string_with_tls_and_a_token(tmp_path):
                 millrace.connect(http_url(site), token=token)
     with pytest.raises(millrace.UnavailableError if IS_NATIVE else millrace.InvalidError):
         millrace.connect(str(tmp_path / "no.sock"), connect_timeout=0.05)
-
-
-def test_a_client_that_connects_before_the_site_is_finalized_loses_no_infinity(tmp_path):
-    with Cluster(tmp_path, nodes=1, shards=1, upgraded=True) as site, millrace.connect(url(site.start())) as db:
-        db.write_columns("t", [1, 2], {"v": [math.inf, 1.5]})
-        with warnings.catch_warnings(record=True) as caught:
-            warnings.simplefilter("always", millrace.QueryWarning)
-            assert [row[-1] for row in rows(db, "SELECT v FROM t")] == [None if IS_NATIVE else math.inf, 1.5]
-            assert len(rows(db, "SELECT v FROM t WHERE time = 2")) == 1
-        assert ['"v", may be infinities' in str(warning.message) for warning in caught] == [True] * IS_NATIVE
-        if IS_NATIVE:  # The library reads this stream as any other would, through Arrow's interface.
-            with pytest.warns(millrace.QueryWarning, match="may be infinities"):
-                db.write_frame("copy", db.stream("SELECT v FROM t"), tags=["table"])
-            with warnings.catch_warnings(action="error"), pytest.raises(millrace.Error, match="may be infinities"):
-                db.write_frame("copy", db.stream("SELECT v FROM t"), tags=["table"])
-        site.finalize()
-        assert rows(db, "SELECT v FROM t") == [(1, math.inf), (2, 1.5)]
-        assert list(db.promql("1", 0, lookback=60)) == [(0, 1)]
-
-
-@pytest.mark.skipif(not IS_NATIVE, reason="test_http.py has the earlier release for HTTP")
-@releases.needs("0.4.0")
-def test_node_of_an_earlier_release(tmp_path):
-    with Cluster(tmp_path, nodes=1, shards=1, programs=releases.programs("0.4.0")) as site:
-        with millrace.connect(site.start().natives()) as db:
-            db.write_lines('t,host=a v=1i 1\nt,host=a s="x" 2')
-            assert rows(db, "SELECT * FROM t GROUP BY *") == [(1, "t", "a", None, 1), (2, "t", "a", "x", None)]
-            for new in lambda: db.promql("1"), lambda: db.query("SELECT v FROM t WHERE v > $v", {"v": 0}):
-                with pytest.raises(millrace.VersionError, match="feature level 6"):
-                    new()
-            site.nodes[0].freeze()
-            with ctrl_c_soon():
-                db.query("SELECT v FROM t")
-            threading.Timer(0.05, site.nodes[0].thaw).start()
-            assert len(db.query("SELECT v FROM t")) == 1
 
 
 # ---- The manual ------------------------------------------------------------------------------------------------------

@@ -45,7 +45,7 @@ class TooOldError(Error):
 
 
 class VersionError(Error):
-    """The site's release or feature level lacks this feature."""
+    """The site's release is too old, or its feature level lacks this feature."""
 
 
 class QueryWarning(UserWarning):

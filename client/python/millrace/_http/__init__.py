@@ -3,7 +3,7 @@
     settings   the connection string, the environment and client.conf
     nodes      requests, their retries, and the check that a node has responded
     lines      rows as line protocol               items     a response in the binary format
-    sender     the queue of rows, and its thread   json_api  a response of PromQL, or of a node before 0.8.0
+    sender     the queue of rows, and its thread   promql    a response of PromQL
     writer     the types of fields                 result    the schema and the batches of a result
     arrow      the values of columns               query     queries and streams
     frames     the guards of a frame

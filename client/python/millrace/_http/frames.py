@@ -22,6 +22,7 @@ from .arrow import Batch, Field
 from .lines import FLOAT, INTEGER, NUMBERS, STRING, UNSIGNED
 from .nodes import Nodes
 from .query import first_columns, quote
+from .sender import EXTENDED, PLAIN
 from .writer import Writer
 
 _SLICE_VALUES = 1 << 15
@@ -307,15 +308,14 @@ class _Import:
                 count = next((at for at in range(count)
                               if own[at] is not None and (values[at] is None or times[at] is None)), count)
             if kind:
-                typed.append((field.name, field.kind, own) if self._writer.sender.nodes.converts
-                             else (field.name, kind, values))
+                typed.append((field.name, field.kind, own))
         cells = [lines.cells(lines.name(name, "field"), kind, values[:count]) for name, kind, values in typed]
         heads = part.heads[start:start + count]
         texts = map(b"".join, zip(*(column for column, _ in cells)))
         rows = [b"%b %b %d\n" % (head.data, text[1:], time) for head, text, time in zip(heads, texts, times) if text]
         if rows:
             is_extended = any(is_extended for _, is_extended in itertools.chain(cells, heads))
-            self._writer.sender.add(rows, self._writer.path(is_extended))
+            self._writer.sender.add(rows, EXTENDED if is_extended else PLAIN)
             self.taken += len(rows)
         return start + count
 

@@ -1,7 +1,7 @@
 """Requests to the nodes of a site. Any node serves the whole site, so a client keeps to one until that fails.
 
-A response counts only if it has a node's header, and only as far as its body has arrived. Redirects are not followed,
-so a token goes to no address but those that were given.
+A response counts only if it has the header of a node of 0.14.0 or later, and only as far as its body has arrived.
+Redirects are not followed, so a token goes to no address but those that were given.
 
 Thread: one at a time. Another thread takes another() connection.
 """
@@ -19,7 +19,7 @@ from .settings import Settings
 
 _T = TypeVar("_T")
 _VERSION_HEADER, _VERSION_START = "X-Influxdb-Version", "1.8-millrace"
-_OLD_RELEASES = tuple(f"0.{minor}." for minor in range(8))
+_RELEASE_MIN = [0, 14]
 _PIECE_BYTES = 64 * 1024
 _ERROR_BYTES = 1024 * 1024
 _PAUSE_MIN_S, _PAUSE_MAX_S = 0.02, 1.0
@@ -31,15 +31,16 @@ class Failure(Exception):
     """An attempt has failed, and another one may succeed."""
 
     def __init__(self, text: str, *, was_sent: bool = True, is_timeout: bool = False, is_lasting: bool = False,
-                 wait_s: float = 0) -> None:
+                 is_outdated: bool = False, wait_s: float = 0) -> None:
         super().__init__(text)
         self.was_sent = was_sent  # The node may have carried out the request.
         self.is_timeout = is_timeout
-        self.is_lasting = is_lasting  # The address or the certificate is wrong.
+        self.is_lasting = is_lasting  # The address, the certificate or the release is wrong.
+        self.is_outdated = is_outdated  # The node runs a release that this package does not support.
         self.wait_s = wait_s
 
     def error(self) -> Error:
-        return make("timeout" if self.is_timeout else "unavailable", str(self))
+        return make("version" if self.is_outdated else "timeout" if self.is_timeout else "unavailable", str(self))
 
 
 class Response:
@@ -69,11 +70,8 @@ class Response:
         body = bytearray()
         while len(body) <= most and (piece := self.read()):
             body += piece
-        return self.parse(bytes(body), parse)
-
-    def parse(self, text: bytes, parse: Callable[[bytes], Any]) -> dict[str, Any]:
         with contextlib.suppress(ValueError):
-            if isinstance(found := parse(text), dict):
+            if isinstance(found := parse(bytes(body)), dict):
                 return found
         raise self.broken("it is not a JSON object")
 
@@ -90,14 +88,12 @@ class Response:
 class Nodes:
     def __init__(self, settings: Settings) -> None:
         self.settings = settings
-        self.is_old = False  # The node that has responded last runs a release before 0.8.0.
-        self.converts = False  # That node converts numbers to the types of their fields, as do all of its site.
         self._at = 0
         self._connection: http.client.HTTPConnection | None = None
 
     def another(self) -> "Nodes":
         other = Nodes(self.settings)
-        other.is_old, other.converts, other._at = self.is_old, self.converts, self._at
+        other._at = self._at
         return other
 
     def disconnect(self) -> None:
@@ -158,8 +154,12 @@ class Nodes:
             raise Failure(f"{self._name()}: the response ({raw.status}, {raw.headers.get_content_type()}) is not from "
                           "a Millrace node: check the address, and whether a proxy or a login page is in between",
                           is_lasting=raw.status < 500 and raw.status not in (408, 429))
-        self.is_old = version.removeprefix(_VERSION_START).startswith(_OLD_RELEASES)
-        self.converts = [int(part) for part in re.findall(r"\d+", version.removeprefix(_VERSION_START))] >= [0, 14]
+        release = version.removeprefix(_VERSION_START)
+        if [int(part) for part in re.findall(r"\d+", release)] < _RELEASE_MIN:
+            raw.close()
+            raise Failure(f"{self._name()}: the node runs release {release}, but this package needs 0.14.0 or later: "
+                          "upgrade the site, or install release 0.14.0 of the package", is_lasting=True,
+                          is_outdated=True)
         return Response(raw, self._name())
 
     @contextlib.contextmanager
@@ -193,7 +193,8 @@ class Nodes:
             if is_allowed and attempts % count != 0:
                 continue
             if not is_allowed or left_s <= 0 or all(failure.is_lasting for failure in failures.values()):
-                raise Failure("; ".join(map(str, failures.values())), was_sent=was_sent, is_timeout=last.is_timeout)
+                raise Failure("; ".join(map(str, failures.values())), was_sent=was_sent, is_timeout=last.is_timeout,
+                              is_outdated=all(failure.is_outdated for failure in failures.values()))
             time.sleep(min(left_s, max(pause_s, min(failure.wait_s for failure in failures.values()))))
             pause_s = min(2 * pause_s, _PAUSE_MAX_S)
 
@@ -211,4 +212,6 @@ class Nodes:
         try:
             self.retry(work, time.monotonic() + self.settings.connect_timeout_s)
         except Failure as failure:
+            if failure.is_outdated:
+                raise failure.error() from None
             raise make("unavailable", f"no node can be reached: {failure}") from None

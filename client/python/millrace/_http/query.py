@@ -16,9 +16,9 @@ from collections.abc import Callable, Iterator
 from typing import Any, NamedTuple, TypeVar
 
 from .._errors import InvalidError, NotFoundError, make
-from . import items, json_api
+from . import items, promql
 from .nodes import Failure, Nodes
-from .result import TAG_COLUMN, Event, Reading, Rows, Stored
+from .result import Event, Reading, Rows, Stored
 
 _T = TypeVar("_T")
 _CHANGES = re.compile(r"(?<![a-z_])(alter|create|delete|drop|grant|into|kill|revoke|set)(?!\w)", re.IGNORECASE)
@@ -52,14 +52,12 @@ def _seconds(milliseconds: int) -> str:
     return f"{decimal.Decimal(f'{milliseconds}e-3'):f}"
 
 
-def _form(request: Request, is_stream: bool) -> tuple[str, dict[str, str]]:
+def _form(request: Request) -> tuple[str, dict[str, str]]:
     if request.consistency not in (None, "leader", "linearizable", "any"):
         raise InvalidError(f"consistency must be leader, linearizable or any, not {request.consistency!r}")
     form = {"consistency": request.consistency or "leader"}
     if not request.is_promql:
-        # Chunks of JSON do not show whether another statement follows, so only a stream uses them.
-        return "/query", form | {"q": request.text.strip() and request.text or ";", "params": request.params or "",
-                                 "epoch": "ns", "chunked": "true" if is_stream else "false"}
+        return "/query", form | {"q": request.text.strip() and request.text or ";", "params": request.params or ""}
     form |= {"query": request.text} | ({"lookback_delta": _seconds(request.lookback_ms)} if request.lookback_ms else {})
     start, end, step = (_seconds(ns // 10**6) for ns in (request.start_ns, request.end_ns, request.step_ns))
     if request.step_ns:
@@ -71,8 +69,8 @@ def _timeout_s(nodes: Nodes, request: Request) -> float:
     return request.timeout_ms / 1000 or nodes.settings.timeout_s + _GRACE_S
 
 
-def _start(nodes: Nodes, request: Request, is_stream: bool, has_types: bool = True) -> Iterator[Event]:
-    path, form = _form(request, is_stream)
+def _start(nodes: Nodes, request: Request) -> Iterator[Event]:
+    path, form = _form(request)
     response = nodes.post(f"{path}?db={urllib.parse.quote(nodes.settings.database, safe='')}",
                           urllib.parse.urlencode(form).encode(),
                           {"Content-Type": "application/x-www-form-urlencoded",
@@ -80,11 +78,11 @@ def _start(nodes: Nodes, request: Request, is_stream: bool, has_types: bool = Tr
     if response.status != 200:
         raise response.error(response.json())
     if request.is_promql:
-        return json_api.promql(response)
-    if response.type == items.TYPE:
-        return items.events(response)
-    return json_api.Untyped(request.text, lambda table: _types(nodes, table, request) if has_types else {}).events(
-        response)
+        return promql.events(response)
+    if response.type != items.TYPE:  # JSON has no types, and has null for an infinity.
+        raise Failure(f"{response.node}: the response is {response.type}, not {items.TYPE}: let the proxy in between "
+                      "pass on the headers Accept and Content-Type", is_lasting=True)
+    return items.events(response)
 
 
 def _retry(nodes: Nodes, request: Request, changes: bool, work: Callable[[], _T]) -> _T:
@@ -99,29 +97,17 @@ def _retry(nodes: Nodes, request: Request, changes: bool, work: Callable[[], _T]
         raise failure.error() from None
 
 
-def first_columns(nodes: Nodes, text: str, consistency: str | None = None) -> list[tuple[Any, ...]]:
+def first_columns(nodes: Nodes, text: str) -> list[tuple[Any, ...]]:
     """The rows of a short query of the package itself, cut to two columns. A missing database has none."""
     def work() -> list[tuple[Any, ...]]:
-        return [row for event in _start(nodes, request, False, False) if isinstance(event, Rows)
+        return [row for event in _start(nodes, request) if isinstance(event, Rows)
                 for row in zip(*(cells.values for cells in event.columns[:2]))]
 
-    request = Request(text, consistency=consistency)
+    request = Request(text)
     try:
         return _retry(nodes, request, False, work)
     except NotFoundError:
         return []
-
-
-def _types(nodes: Nodes, table: str, request: Request) -> json_api.Types:
-    """The connection of `nodes` is in the middle of a response. A name with several types has none."""
-    types: json_api.Types = {}
-    several = set()
-    text = f"SHOW FIELD KEYS FROM {quote(table)}; SHOW TAG KEYS FROM {quote(table)}"
-    for name, *kind in first_columns(nodes.another(), text, request.consistency) if table else []:
-        if name in types and kind:
-            several.add(name)
-        types.setdefault(name, json_api.KINDS[kind[0]] if kind else TAG_COLUMN)
-    return {name: kind for name, kind in types.items() if name not in several}
 
 
 def _no_statement() -> InvalidError:
@@ -131,7 +117,7 @@ def _no_statement() -> InvalidError:
 def run(nodes: Nodes, request: Request) -> list[tuple[Stored, str]]:
     """Each result, and its warnings."""
     def work() -> list[tuple[Stored, str]]:
-        events, results = _start(nodes, request, False), []
+        events, results = _start(nodes, request), []
         for first in events:
             reading = Reading(first, events, request.plain_tags, math.inf)
             results.append((reading.read(math.inf), "\n".join(reading.warnings)))
@@ -147,7 +133,7 @@ class Live:
 
     def __init__(self, nodes: Nodes, request: Request) -> None:
         def work() -> tuple[Iterator[Event], Reading]:
-            events = _start(nodes, request, True)
+            events = _start(nodes, request)
             if (first := next(events, None)) is None:
                 raise _no_statement()
             return events, Reading(first, events, request.plain_tags, _BLIND_CELLS)

@@ -18,13 +18,10 @@ from collections.abc import Callable
 from typing import Any
 
 from .._errors import Error, TypeConflictError, make, warn_data
-from . import older
 from .nodes import Failure, Nodes
 
 BATCH_BYTES = 512 * 1024
 PLAIN, EXTENDED, LINES = "/api/v3/write_lp?encoding=bytes", "/api/v3/write_lp?encoding=extended", "/write?encoding="
-NEEDS_UPGRADE = ("over HTTP, an infinity, a newline in a name or tag, or a table that starts with # needs release "
-                 "0.8.0: upgrade the site, or use the native protocol")
 
 _WAIT_MAX_S = 0.25  # On Windows, Ctrl-C does not interrupt the wait for a lock.
 
@@ -50,8 +47,8 @@ class _Batch:
     outcome: Outcome | None = None
 
 
-def _rejection(reason: str | None, text: str, status: int) -> Error:
-    return make("limit" if reason == "capacity" else reason or older.write_reason(text, status), text)
+def _rejection(reason: str, text: str) -> Error:
+    return make("limit" if reason == "capacity" else reason, text)
 
 
 class Sender:
@@ -214,16 +211,13 @@ class Sender:
                 response.read()
                 return Outcome(rows, 0)
             said = response.json()
-            if batch.path == EXTENDED and self.nodes.is_old:
-                raise make("version", NEEDS_UPGRADE)
             if response.status not in (400, 422):
                 raise response.error(said)
             listed = sorted(said.get("data") or said.get("lines") or [], key=lambda line: line["line_number"])
             if not listed or said["accepted"] + said["rejected"] < rows:
-                raise _rejection(response.reason, said["error"], response.status)
+                raise _rejection(response.reason, said["error"]) if response.reason else response.error(said)
             return Outcome(said["accepted"], said["rejected"], None, [
-                (line["line_number"], _rejection(line.get("reason"), line["error_message"], response.status))
-                for line in listed], listed[0])
+                (line["line_number"], _rejection(line["reason"], line["error_message"])) for line in listed], listed[0])
 
         try:
             return self.nodes.retry(post, deadline, self._note_silence)

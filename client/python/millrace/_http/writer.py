@@ -3,17 +3,17 @@
 A number takes the type of its field, which a token without the reader role cannot look up. So a row with a field that
 is new to the client is sent alone: either the node accepts it, or its error names the type. Later rows are queued.
 
-A number that fits is sent as it is, unless the node is too old to convert it. If the client converted it, it could
-declare a dropped field with the old type.
+A number that fits is sent as it is, and the node converts it. If the client converted it, it could declare a dropped
+field with the old type.
 """
 import functools
 import time
 from typing import Any
 
 from .._errors import Error, InvalidError, TooOldError, TypeConflictError, make
-from . import lines, older
+from . import lines
 from .nodes import Nodes
-from .sender import BATCH_BYTES, EXTENDED, LINES, NEEDS_UPGRADE, PLAIN, Outcome, Sender
+from .sender import BATCH_BYTES, EXTENDED, LINES, PLAIN, Outcome, Sender
 
 Value = tuple[str, str, Any]  # The name of a field, a type, and a value of it.
 
@@ -53,11 +53,6 @@ class Writer:
         self.sender.has_conflict = False
         self._types.clear()
 
-    def path(self, is_extended: bool) -> str:
-        if is_extended and self.sender.nodes.is_old:
-            raise make("version", NEEDS_UPGRADE)
-        return EXTENDED if is_extended else PLAIN
-
     def flush(self, timeout_s: float) -> None:
         try:
             self.sender.flush(timeout_s)
@@ -77,20 +72,18 @@ class Writer:
         types, learned = self.types(table), set()
         while True:
             values = [_converted(value, types) for value in row]
-            cells = [lines.cells(_name(name, "field"), kind, [value])
-                     for name, kind, value in (row if self.sender.nodes.converts else values)]
+            cells = [lines.cells(_name(name, "field"), kind, [value]) for name, kind, value in row]
             line = b"%b %b %d\n" % (head.data, b"".join(cell[0] for cell, _ in cells)[1:], time_ns)
-            path = self.path(head.is_extended or any(is_extended for _, is_extended in cells))
+            path = EXTENDED if head.is_extended or any(is_extended for _, is_extended in cells) else PLAIN
             if all(types.get(name) == kind for name, kind, _ in values):
                 return self.sender.add([line], path)
             outcome = self.sender.exchange([line], path)
             error = outcome.error or (outcome.lines[0][1] if outcome.failed else None)
             if not isinstance(error, TypeConflictError):
                 break
-            about = outcome.first if "reason" in outcome.first else older.conflict(str(error), [v[0] for v in values])
-            if not 0 < about.get("field_number", 0) <= len(values):
+            if not 0 < outcome.first.get("field_number", 0) <= len(values):
                 raise error
-            (name, own, _), kind = values[about["field_number"] - 1], about["field_type"]
+            (name, own, _), kind = values[outcome.first["field_number"] - 1], outcome.first["field_type"]
             types[name] = kind
             if name in learned or _converted(next(value for value in row if value[0] == name), types)[1] != kind:
                 raise make("type conflict", f'field "{name}" of table "{table}" has the type {kind}, not {own}')
