@@ -190,6 +190,12 @@ install(FILES debian/libmillrace0.overrides DESTINATION share/lintian/overrides 
 set(CPACK_DEBIAN_DEVELOPMENT_PACKAGE_DEPENDS
     "libmillrace0 (= ${PROJECT_VERSION}), libjansson-dev, libssl-dev, libuv1-dev, libzstd-dev, zlib1g-dev")
 
+# The script says why every package has it.
+foreach(component ${CPACK_COMPONENTS_ALL})
+    string(TOUPPER ${component} upper)
+    list(APPEND CPACK_DEBIAN_${upper}_PACKAGE_CONTROL_EXTRA ${CMAKE_CURRENT_SOURCE_DIR}/debian/preinst)
+endforeach()
+
 # The newest entry names the version and the time.
 set(changelog ${CMAKE_CURRENT_SOURCE_DIR}/debian/changelog)
 set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${changelog})
