@@ -1,7 +1,7 @@
 ---
 namespace: millrace
 name: edge
-version: 2.8.0
+version: 3.0.0
 readme: README.md
 authors:
   - The Millrace maintainers

@@ -13,8 +13,8 @@
       ansible.builtin.assert:
         that: sources | length > 0 and sources is subset(ansible_play_hosts)
         fail_msg: >-
-          Site {{ millrace_site }} has a shard that no node can give. That takes a node with a replica that responds, runs
-          0.2.0 or later, and has caught up.
+          Site {{ millrace_site }} has a shard that no node can give. That takes a node with a replica that responds and
+          has caught up.
         quiet: true
 
     - name: Keep the key that a restore needs

@@ -3,7 +3,7 @@
 #
 #     ansible-playbook -i INVENTORY playbooks/restore.yml --limit site_harbour -e millrace_restore_from=/PATH/FILE.tar.gz
 #
-# A backup in parts is named by its folder. From feature level 6 on, the site may have other hosts than it had. Machines
+# A backup in parts is named by its folder. If it has a site map, the site may have other hosts than it had. Machines
 # that have data are refused without -e millrace_restore_erase=true.
 #
 # With -e millrace_restore_split=N, the site gets N shards, a multiple of those that it had.

@@ -11,6 +11,7 @@
   vars:
     millrace_common_excuses_down: true
     millrace_cluster_excuses_copies: "{{ millrace_plan.is_moving }}"  # The next play waits for them.
+    millrace_cluster_awaits_map: "{{ not millrace_is_managed and not millrace_plan.has_map }}"
   pre_tasks:
     - name: Check before anything changes
       ansible.builtin.import_tasks: tasks/checks.yml
@@ -27,14 +28,6 @@
     - {role: managed, tags: [node, gateway]}
     - {role: cluster, tags: node, when: not millrace_is_joining}
     - {role: access, tags: clients}
-  tasks:
-    - name: Wait for the first site map
-      millrace_info:
-        map_within: "{{ millrace_cluster_timeout }}"
-      tags: node
-      when:
-        - millrace_can_grow and not millrace_is_managed and not millrace_plan.has_map and not ansible_check_mode
-        - not millrace_is_joining and (millrace_plan.is_new or millrace_plan.joining | length > 0)
 
 - name: Members and gateways
   hosts: "{{ site_hosts | default('millrace') }}"

@@ -4,6 +4,7 @@
 #     ansible-playbook -i INVENTORY playbooks/upgrade.yml -e millrace_version=0.15.0 [--limit site_harbour]
 #
 # With -e millrace_finalize=true the upgrade is ended at once, and there is no way back to a release of a lower level.
+# A site that runs a release before 0.14.0 is refused: its nodes cannot run beside later ones.
 - name: Upgrade
   ansible.builtin.import_playbook: rolling.yml
   vars:

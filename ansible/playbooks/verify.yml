@@ -11,13 +11,15 @@
   tasks:
     - name: Node
       ansible.builtin.include_role: {name: verify}
-      when: millrace_common_look is reachable
+      when: millrace_common_look is reachable and not millrace_plan.outdated
 
     - name: Result of the host
       ansible.builtin.set_fact:
         verify_result:
           site: "{{ millrace_site }}"
-          faults: "{{ millrace_verify_faults | default(['It cannot be reached.']) }}"
+          faults: >-
+            {{ millrace_verify_faults
+               | default([millrace_plan.outdated if millrace_common_look is reachable else 'It cannot be reached.']) }}
           warnings: "{{ millrace_verify_warnings | default([]) }}"
 
     - name: Report

@@ -1,10 +1,9 @@
 #!/usr/bin/python3
 """releases.py FOLDER [--short]: the packages that were just built, other releases made of them, and Debian's bundle.
 
-    FIRST    the daemon of the first release, which had no package; only where it is built
-    OLDER    the programs and units of 0.8.1; only where they are built, and not with --short
-    NEXT     today's daemon and gateway under another number
-    BROKEN   a daemon that does not start
+    PREVIOUS   the programs and units of the previous release; only where they are built, and not with --short
+    NEXT       today's daemon and gateway under another number
+    BROKEN     a daemon that does not start
 """
 import os
 import pathlib
@@ -16,12 +15,10 @@ import tempfile
 from typing import Callable
 
 from lab import run  # It also makes the harness importable when this file runs as a script.
-from harness.releases import FIRST, build_folder, is_built
+from harness.releases import PREVIOUS, build_folder, is_built
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
-FIRST_DAEMON = build_folder(FIRST) / "bin/millraced"
 PACKAGES = ROOT / os.environ.get("MILLRACE_PACKAGES", "build/packages")
-OLDER = "0.8.1"
 DAEMON = "usr/bin/millraced"
 
 TODAY = re.findall(r"project\(millrace VERSION (\S+)", (ROOT / "CMakeLists.txt").read_text())[0]
@@ -32,21 +29,9 @@ def edit(path: pathlib.Path, pattern: str, replacement: str) -> None:
     path.write_text(re.sub(pattern, replacement, path.read_text(), flags=re.M))
 
 
-def make_first(tree: pathlib.Path) -> None:
-    """Without today's command, and without what only newer daemons know in the unit."""
-    run("strip", "-o", tree / DAEMON, FIRST_DAEMON)
-    (tree / "usr/bin/millrace").unlink()
-    edit(tree / "usr/lib/systemd/system/millraced.service",
-         r"^(WatchdogSec|ExecReload|Environment|FileDescriptorStoreMax)=.*\n", "")
-    (tree.parent / "debian").mkdir()
-    (tree.parent / "debian/control").touch()
-    needs = run("dpkg-shlibdeps", "-O", tree / DAEMON, cwd=tree.parent).strip().partition("=")[2]
-    edit(tree / "DEBIAN/control", "^Depends: ", f"Depends: {needs}, ")
-
-
-def make_older(tree: pathlib.Path) -> None:
-    """Each program and unit of the package is that of the older release, and units that it lacked are gone."""
-    built = build_folder(OLDER)
+def make_previous(tree: pathlib.Path) -> None:
+    """Each program and unit of the package is that of the previous release, and units that it lacked are gone."""
+    built = build_folder(PREVIOUS)
     for program in (tree / "usr/bin").iterdir():
         if (built / "bin" / program.name).exists():
             run("strip", "-o", program, built / "bin" / program.name)
@@ -56,11 +41,13 @@ def make_older(tree: pathlib.Path) -> None:
             unit.write_text(text.replace("@config@", "/etc/millrace"))
         else:
             unit.unlink()
-    edit(tree / "DEBIAN/control", re.escape(f"(= {TODAY})"), f"(= {OLDER})")
+    edit(tree / "DEBIAN/control", re.escape(f"(= {TODAY})"), f"(= {PREVIOUS})")
 
 
-def make_next(tree: pathlib.Path) -> None:
-    (tree / DAEMON).write_bytes((tree / DAEMON).read_bytes().replace(f"{TODAY}\0".encode(), f"{NEXT}\0".encode()))
+def renumber(tree: pathlib.Path, version: str) -> None:
+    """The daemon reports another version, which must not be longer than today's."""
+    today = f"{TODAY}\0".encode()
+    (tree / DAEMON).write_bytes((tree / DAEMON).read_bytes().replace(today, version.encode().ljust(len(today), b"\0")))
 
 
 def make_broken(tree: pathlib.Path) -> None:
@@ -93,12 +80,10 @@ def main() -> None:
     for name in ("millrace", "millrace-gateway", "millrace-loadgen"):
         shutil.copy(PACKAGES / f"{name}_{TODAY}_{arch}.deb", folder)
     package = folder / f"millrace_{TODAY}_{arch}.deb"
-    if is_built(FIRST):
-        repack(package, FIRST, make_first)
-    if is_built(OLDER) and "--short" not in sys.argv:
+    if is_built(PREVIOUS) and "--short" not in sys.argv:
         for name in ("millrace", "millrace-gateway"):
-            repack(folder / f"{name}_{TODAY}_{arch}.deb", OLDER, make_older)
-    repack(package, NEXT, make_next)
+            repack(folder / f"{name}_{TODAY}_{arch}.deb", PREVIOUS, make_previous)
+    repack(package, NEXT, lambda tree: renumber(tree, NEXT))
     repack(folder / f"millrace-gateway_{TODAY}_{arch}.deb", NEXT, lambda tree: None)
     repack(package, BROKEN, make_broken)
     bundle(folder)

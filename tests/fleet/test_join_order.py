@@ -32,7 +32,7 @@ def test_hosts_join_in_the_order_of_their_ids_whichever_responds_first(tmp_path)
     (tmp_path / "play.json").write_text(json.dumps([{
         "hosts": "all", "gather_facts": False,
         "vars": {"ansible_connection": "local", "millrace_arbiter": False, "millrace_own_address": "192.0.2.1",
-                 "millrace_can_grow": True, "millrace_nodes": [], "millrace_managed": True},
+                 "millrace_nodes": [], "millrace_managed": True},
         "tasks": [{"import_tasks": str(ROOT / "ansible/roles/members/tasks/join.yml")}]}]))
 
     must(run("ansible-playbook", "--forks=1", "-i", "inventory.json", "play.json", cwd=tmp_path, environment={

@@ -39,8 +39,8 @@ def hosts(look, *ids):
     return [host(number, look) for number in ids]
 
 
-def plan(site, can_grow=True, restores=""):
-    result = membership.Site("harbour", site, can_grow, restores).plan()
+def plan(site, restores=""):
+    result = membership.Site("harbour", site, restores).plan()
     assert result["errors"] == []
     return result
 
@@ -104,8 +104,8 @@ def test_the_newest_map_counts():
     (hosts(stopped(1, 2, 3, join=True), 1, 2), "Node 3 is a member"),
     ([host(1), host(2), host(3, DOWN)], "founded only if all its hosts respond"),
     ([host(1, DOWN, absent=True), host(2)], "founded only if all its hosts respond"),
-    ([*hosts(without_map(1, 2, 3), 1, 2, 3), host(4)], "needs feature level 6. Run the playbook upgrade"),
-    ([host(1, stopped(1)), *hosts(EMPTY, 2, 3)], "needs feature level 6. Start its nodes"),
+    ([*hosts(without_map(1, 2, 3), 1, 2, 3), host(4)], "needs a site map"),
+    ([host(1, stopped(1)), *hosts(EMPTY, 2, 3)], "needs a site map. Start all nodes"),
     ([*hosts(without_map(1, 2, 3), 1, 2), host(3, without_map(1, 2, 3), arbiter=True)], "1, 2, 3 with an arbiter"),
     ([host(1, with_map(1, retired=[2])), host(2)], "ids are never reused"),
     ([*hosts(THREE, 1, 2, 3), host(4, stopped(4))], "n4 has data that does not belong"),
@@ -117,14 +117,8 @@ def test_the_newest_map_counts():
     (hosts(EMPTY, *range(1, 34)), "needs 1 to 32 hosts"),
     ([host(1, site_variables={"millrace_replicas": 1}), host(2)], "disagree on millrace_replicas")])
 def test_what_cannot_be_done_is_explained(site, message):
-    error, = membership.Site("harbour", site, True).errors()
+    error, = membership.Site("harbour", site).errors()
     assert message in error
-
-
-def test_an_old_release_keeps_its_sizes():
-    assert plan(hosts(EMPTY, 1, 2, 3), can_grow=False)["founders"] == [1, 2, 3]
-    error, = membership.Site("harbour", hosts(EMPTY, 1, 2), False).errors()
-    assert "Before release 0.6.0" in error
 
 
 def test_a_restore_ignores_the_old_site():
@@ -161,7 +155,7 @@ def member(number, *ids, key=KEY, **site):
 
 
 def managed(site, kept_key="", restores="", wanted=True):
-    return membership.plan_of("harbour", site, True, restores, wanted, kept_key)
+    return membership.plan_of("harbour", site, restores, wanted, kept_key)
 
 
 def refusal(site, **options):

@@ -11,7 +11,7 @@ import tarfile
 import pytest
 
 from fleet import BIN
-from harness import releases, wait_until
+from harness import wait_until
 from lab import run
 from releases import ROOT
 
@@ -155,13 +155,6 @@ def test_nothing_is_erased_for_a_corrupt_backup(job, backup):
     unpack(job, backup)
     shutil.rmtree(job.parts()[0] / "shard-1")
     expect_refused(job, settings_of(job.data), "'millrace fsck' failed")
-
-
-@releases.needs("0.6.0")
-def test_nothing_is_erased_for_a_backup_of_a_later_release(job, backup, monkeypatch):
-    monkeypatch.setenv("PATH", f"{releases.programs('0.6.0')}:{os.environ['PATH']}")
-    unpack(job, backup)
-    expect_refused(job, settings_of(job.data), "level|version")
 
 
 def test_a_restore_needs_space_for_its_copies(tmp_path):

@@ -1,4 +1,4 @@
-"""The life of a fleet. Site s1 begins with today's release, s2 with that of commit 60f9892."""
+"""The life of a fleet. Site s1 begins with today's release, s2 with the previous one and without TLS."""
 import concurrent.futures
 import json
 import re
@@ -12,9 +12,9 @@ import urllib.request
 import pytest
 
 from fleet import COMMANDS_MAX, DEVICE, LOGS, PASSPHRASE, Fleet, changes, warnings
-from harness.releases import programs
+from harness.releases import PREVIOUS, programs
 from lab import NETWORK
-from releases import BROKEN, FIRST, NEXT, ROOT, TODAY
+from releases import BROKEN, NEXT, ROOT, TODAY
 
 long, sweep = pytest.mark.long, pytest.mark.sweep
 S1, S2 = "--limit=site_s1", "--limit=site_s2"
@@ -30,8 +30,8 @@ def fleet(lab, hosts):
         "tcp": {"port": 9009, "database": "plant", "allow": f"{NETWORK}.1.1, {NETWORK}.2.1"}}
     fleet.hosts["s1n3"]["millrace_backup_schedule"] = "yearly"
     if "s2" in fleet.sites:
-        programs(FIRST)  # Its package exists only if they are built.
-        fleet.sites["s2"]["millrace_version"] = FIRST
+        programs(PREVIOUS)  # Its package exists only if they are built.
+        fleet.sites["s2"].update(millrace_version=PREVIOUS, millrace_tls_mode="none")
         fleet.hosts["s2n1"]["millrace_disk_device"] = "/dev/vdb"
         lab.add_disk("s2n1", 8 << 30)
     return fleet
@@ -147,14 +147,6 @@ def test_dashboard_and_alerts_ask_for_what_nodes_tell(fleet):
 
 
 @long
-def test_a_site_of_an_old_release_is_told_how_to_grow(fleet):
-    fleet.hosts["s2n3"]["millrace_state"] = "absent"
-    output = fleet.play("site", S2, fails=True)
-    del fleet.hosts["s2n3"]["millrace_state"]
-    assert "Changing the nodes needs feature level 6. Run the playbook upgrade" in output and changes(output) == 0
-
-
-@long
 def test_the_data_has_a_disk_of_its_own(fleet):
     assert fleet.lab.ssh("s2n1", "findmnt -no FSTYPE /var/lib/millrace") == "ext4\n"
     assert "/var/lib/millrace" in fleet.lab.ssh("s2n1", "systemctl show -p RequiresMountsFor millraced")
@@ -187,7 +179,7 @@ def test_an_upgrade_that_fails_goes_back(fleet):
 
 
 @long
-def test_a_bad_site_goes_back_whole_while_a_good_one_leaves_the_first_release(fleet):
+def test_a_bad_site_goes_back_whole_while_a_good_one_leaves_the_previous_release(fleet):
     last = f"s1n{fleet.nodes('s1')[0]['meta_leader']}"
     sick = fleet.file(last, "/etc/systemd/system/millraced.service.d/sick.conf")
     sick.write_text(f"[Service]\nExecStartPre=sh -c 'dpkg-query --show millrace | grep -vF {NEXT}'\n")
@@ -201,11 +193,10 @@ def test_a_bad_site_goes_back_whole_while_a_good_one_leaves_the_first_release(fl
 
 
 @long
-def test_a_site_goes_back_until_its_upgrade_is_ended(fleet):
+def test_a_site_goes_back_to_the_previous_release(fleet):
     with fleet.load("s2"):
-        output = fleet.play("rollback", fails=True, millrace_version=FIRST)
-    assert f"Site s1 cannot go back to {FIRST}" in output
-    assert fleet.versions("s1") == [TODAY] * 3 and fleet.versions("s2") == [FIRST] * 3
+        fleet.play("rollback", S2, millrace_version=PREVIOUS)
+    assert fleet.versions("s2") == [PREVIOUS] * 3
 
 
 @sweep
@@ -225,6 +216,7 @@ def test_the_fleet_is_upgraded_while_devices_write(fleet):
 
 @long
 def test_a_site_is_not_cut_off_from_its_clients_and_check_mode_finds_nothing_at_the_other(fleet):
+    del fleet.sites["s2"]["millrace_tls_mode"]
     output = fleet.play("site", "--check", fails=True)
     assert "Site s2 runs without TLS" in output and changes(output) == 0
     assert not re.search(r"s1n\d : ok=\d+ changed=0 unreachable=0 failed=[^0]", output)
@@ -344,9 +336,9 @@ def test_a_client_is_added_during_a_power_cut_and_the_host_comes_back(fleet):
 
 
 @long
-def test_starting_a_stopped_node_does_not_finalize_an_upgrade(fleet):
+def test_a_stopped_node_is_started_and_nothing_else_changes(fleet):
     fleet.lab.ssh("s1n1", "sudo systemctl stop millraced")
-    assert changes(fleet.play("site", S1, "--tags=node,clients")) == 1  # The start, and no 'cluster finalize'.
+    assert changes(fleet.play("site", S1, "--tags=node,clients")) == 1
 
 
 @long

@@ -1,8 +1,7 @@
 """`millrace init` and `millrace join` from the packages: site s8 follows the transcript of the manual, and s9 begins
-as a single node of release 0.6.0. Each test continues from the previous one."""
+as a single node. Each test continues from the previous one."""
 import concurrent.futures
 import json
-import pathlib
 import re
 import shutil
 import subprocess
@@ -10,12 +9,11 @@ import time
 
 import pytest
 
-from harness import TIMEOUT, releases, wait_until
+from harness import TIMEOUT, wait_until
 from lab import run
-from releases import DAEMON, ROOT, TODAY, edit, repack
+from releases import ROOT, TODAY
 
 PACKAGES = ROOT / "build/fleet/packages"
-OLDER = "0.6.0"
 APT = "sudo DEBIAN_FRONTEND=noninteractive apt-get -qq -y -o Dpkg::Options::=--force-unsafe-io --no-install-recommends"
 COMMANDS_MAX = 6
 
@@ -175,21 +173,10 @@ def test_a_node_moves_to_another_address(lab, three):
         wait_until(lambda: attempt(lab, "s8n1", "sudo millrace cluster check").returncode == 0, "node 3 stays out")
 
 
-def make_older(tree):
-    for program in (DAEMON, "usr/bin/millrace"):
-        run("strip", "-o", tree / program, releases.programs(OLDER) / pathlib.Path(program).name)
-    edit(tree / "usr/lib/systemd/system/millraced.service", r"^Environment=MILLRACE_NODE_MEMBERSHIP_FILE=.*\n", "")
-
-
 @pytest.mark.long
-@releases.needs(OLDER)
-def test_a_packaged_node_of_0_6_0_keeps_its_rows_and_grows(lab, two, tmp_path):
-    repack(pathlib.Path(shutil.copy(package("millrace"), tmp_path)), OLDER, make_older)
-    install(lab, "s9n1", next(tmp_path.glob(f"millrace_{OLDER}_*.deb")))
-    must(lab, "s9n1", "sudo systemctl enable --now millraced && echo 'pump v=4.25 1' | millrace write -")
+def test_a_packaged_node_keeps_its_rows_and_grows(lab, two):
     install(lab, "s9n1", package("millrace"))
-    said = refusal(lab, "s9n1", "sudo millrace init --name old --nodes 2")
-    assert "runs an older release" in said and "add --yes" in said
+    must(lab, "s9n1", "sudo systemctl enable --now millraced && echo 'pump v=4.25 1' | millrace write -")
     token = must(lab, "s9n1", "sudo millrace init --name old --nodes 2 --yes").split()[-1]
     assert attempt(lab, "s9n1", "millrace export").returncode != 0
 

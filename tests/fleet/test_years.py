@@ -1,7 +1,7 @@
 """Managed sites through years of changes, from the packages and under load. Each test continues from the previous one.
 
-    s11   the center, which begins with one host      s14   a site that Ansible deployed with 0.8.1
-    s12   a site of three hosts                       s15   a site that was set up by hand with 0.8.1
+    s11   the center, which begins with one host      s14   a site that Ansible deployed with the previous release
+    s12   a site of three hosts                       s15   a site that was set up by hand with that release
     s13   a site of one host
 """
 import contextlib
@@ -11,10 +11,10 @@ import re
 import pytest
 
 from fleet import DEVICE, Fleet, changes, warnings
-from harness import releases
+from harness.releases import PREVIOUS, programs
 from lab import NETWORK
 from ledger import Ledger
-from releases import BROKEN, OLDER, ROOT, TODAY
+from releases import BROKEN, ROOT, TODAY
 from test_setup import install
 
 pytestmark = pytest.mark.long
@@ -200,34 +200,34 @@ class TestFleet:
         expect_all_kept(ledger)
 
 
-@releases.needs(OLDER)
-class TestOlderSites:
+class TestUpgradedSites:
     @pytest.fixture(scope="class")
     def ledger(self, lab):
-        releases.programs(OLDER)  # Its packages exist only if they are built.
+        programs(PREVIOUS)  # Its packages exist only if they are built.
         with new_fleet(lab, {DEPLOYED: 3, BY_HAND: 2}) as ledger:
             yield ledger
 
-    def test_both_kinds_of_site_run_the_older_release(self, ledger):
+    def test_both_kinds_of_site_run_the_previous_release(self, ledger):
         fleet, lab = ledger.fleet, ledger.fleet.lab
         for variables in fleet.sites.values():
-            variables["millrace_version"] = OLDER
+            variables["millrace_version"] = PREVIOUS
         for host in fleet.hosts_of(BY_HAND):
-            install(lab, host, *(ROOT / "build/fleet/packages").glob(f"millrace*_{OLDER}_*.deb"))
+            install(lab, host, *(ROOT / "build/fleet/packages").glob(f"millrace*_{PREVIOUS}_*.deb"))
         invitation = lab.ssh("s15n1", "sudo millrace init --name plant-7 --nodes 2").split()[-1]
         lab.ssh("s15n2", f"sudo millrace join {invitation}")
         fleet.play("backup", only(BY_HAND))
         (fleet.pki / "site_s15/device.token").write_text(admin(fleet, "s15n1", "token add device --role reader,writer"))
         fleet.play("site", only(DEPLOYED))
-        assert fleet.versions(DEPLOYED) + fleet.versions(BY_HAND) == [OLDER] * 5
+        assert fleet.versions(DEPLOYED) + fleet.versions(BY_HAND) == [PREVIOUS] * 5
 
     def test_both_are_upgraded_with_a_way_back(self, ledger):
         fleet = ledger.fleet
         with ledger.load(DEPLOYED, BY_HAND):
-            assert f"went back to {OLDER}" in fleet.play("upgrade", only(BY_HAND), fails=True, millrace_version=BROKEN)
+            output = fleet.play("upgrade", only(BY_HAND), fails=True, millrace_version=BROKEN)
+            assert f"went back to {PREVIOUS}" in output
             fleet.play("upgrade", only(BY_HAND), millrace_version=TODAY)
             fleet.play("rollback", only(BY_HAND))
-            assert fleet.versions(BY_HAND) == [OLDER] * 2
+            assert fleet.versions(BY_HAND) == [PREVIOUS] * 2
             for variables in fleet.sites.values():
                 variables["millrace_version"] = TODAY
             fleet.play("upgrade", millrace_finalize=True)

@@ -1,9 +1,9 @@
-"""The packages of the soak test: today's, those of the older release, and the Debian packages that they need."""
+"""The packages of the soak test: today's, those of the previous release, and the Debian packages that they need."""
 import pathlib
 import shutil
 
-from harness.releases import is_built
-from releases import OLDER, PACKAGES, ROOT, TODAY, bundle, make_older, repack
+from harness.releases import PREVIOUS, is_built
+from releases import PACKAGES, ROOT, TODAY, bundle, make_previous, repack
 from lab import run
 
 FOLDER = ROOT / "build/soak/packages"
@@ -19,12 +19,12 @@ def find(name: str, version: str, folder: pathlib.Path = FOLDER) -> pathlib.Path
 
 
 def main() -> None:
-    assert is_built(OLDER), f"release {OLDER} is not built: run tests/support/old_release.sh {OLDER}"
+    assert is_built(PREVIOUS), f"release {PREVIOUS} is not built: run tests/support/old_release.sh {PREVIOUS}"
     FOLDER.mkdir(parents=True)
     for name in (*OF_NODES, EXTENSION):
         shutil.copy(find(name, TODAY, PACKAGES), FOLDER)
     for name in OF_NODES:
-        repack(find(name, TODAY), OLDER, make_older)
+        repack(find(name, TODAY), PREVIOUS, make_previous)
     bundle(FOLDER, "sql=true")
 
 

@@ -1,7 +1,7 @@
 """The order of events. The times are shares of the run's length, and a slow machine makes the run longer.
 
-    0      All sources run on the older release, with rollups, a rule, SQL, the uplink and the site's own monitoring.
-    1/9    The rolling upgrade begins. Once it is finalized, the site gets an alarm and scheduled backups.
+    0      All sources run on the previous release, with rollups, a rule, SQL, the uplink and the site's own monitoring.
+    1/9    The rolling upgrade begins. After it, the site gets an alarm and scheduled backups.
     1/6    The faults begin.
     3/5    The quiet stretch begins, which is never shortened.
 """
@@ -100,4 +100,4 @@ class Scenario:
             for unit in NODE, GATEWAY:
                 with self.timeline.outage(f"restart {unit} on {host} with {TODAY}"), self.faults.replacing(host, unit):
                     self.site.run(host, f"sudo systemctl restart {unit}")
-        self.timeline.say(self.site.admin("cluster finalize").strip())
+        self.timeline.say(self.site.admin("cluster finalize").strip())  # It succeeds without a new level too.

@@ -17,8 +17,9 @@ from typing import Any, Iterator, NamedTuple
 
 from harness import TIMEOUT, wait_until
 from harness.opcua import nanoseconds
+from harness.releases import PREVIOUS
 from lab import NETWORK, Lab
-from releases import OLDER, TODAY
+from releases import TODAY
 from test_setup import file, install
 
 from . import packages
@@ -76,8 +77,8 @@ class Site:
     # ---- Setting up and upgrading ----
 
     def create(self) -> None:
-        """The site runs the older release. The center and the office run today's, as clients may."""
-        wanted = [*((host, OLDER, *packages.OF_NODES) for host in NODES), (CENTER, TODAY, "millrace"),
+        """The site runs the previous release. The center and the office run today's, as clients may."""
+        wanted = [*((host, PREVIOUS, *packages.OF_NODES) for host in NODES), (CENTER, TODAY, "millrace"),
                   (OFFICE, TODAY, "millrace", packages.EXTENSION)]
         with concurrent.futures.ThreadPoolExecutor() as pool:
             list(pool.map(lambda words: self.install(*words), wanted))
@@ -88,7 +89,7 @@ class Site:
         self.admin(f"db create {DATABASE}")
         for host in NODES[0], CENTER:
             self.tokens[host] = self.admin("token add observer --role reader", host=host).strip()
-        assert self.versions() == [OLDER] * len(NODES)
+        assert self.versions() == [PREVIOUS] * len(NODES)
 
     def configure_gateways(self, sections: dict[str, Any], files: dict[str, str]) -> None:
         """All gateways get the same sources and files, and the identity that the first one creates."""

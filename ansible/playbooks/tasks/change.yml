@@ -25,6 +25,6 @@
 
 - name: The host answered all the time
   ansible.builtin.assert:
-    that: rolling_restart is changed and millrace_cluster_wait is reachable and millrace_cluster_status is reachable
+    that: rolling_restart is changed and millrace_cluster_wait is reachable
     fail_msg: "{{ inventory_hostname }} cannot be reached."
     quiet: true

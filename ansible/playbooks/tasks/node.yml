@@ -17,7 +17,7 @@
       ansible.builtin.command: millrace node drain
       changed_when: true
       failed_when: false
-      when: rolling_gate.node.version is version('0.2', '>=') and rolling_mates | length > 1
+      when: rolling_mates | length > 1
 
     - name: Change to the release
       ansible.builtin.include_tasks: change.yml

@@ -28,74 +28,28 @@
   vars:
     needed: "{{ 'upgrade' if rolling_to is version(rolling_from, '>') else 'rollback' }}"
 
-- name: The release speaks the level of the site
+- name: The release supports the level of the site
   ansible.builtin.assert:
-    that: rolling_look.node.level == 1 or rolling_to is version(first_release_of_level[rolling_look.node.level], '>=')
+    that: rolling_to is version(first_release_of_level[[rolling_look.node.level, 13] | max], '>=')
     fail_msg: >-
       Site {{ millrace_site }} cannot go back to {{ rolling_to }}: its upgrade is ended, and it has level
       {{ rolling_look.node.level }}.
     quiet: true
   vars:
-    first_release_of_level: {2: "0.2.0", 3: "0.3.0", 4: "0.4.0", 5: "0.5.0", 6: "0.6.0", 7: "0.7.0", 8: "0.8.0",
-                             9: "0.10.0", 10: "0.11.0", 11: "0.12.0", 12: "0.13.0", 13: "0.14.0"}
+    first_release_of_level: {13: "0.14.0"}  # Each new level gets an entry.
   when: rolling_for == 'rollback'
 
-# The configuration is not rewritten here, and an older release does not start with a setting that it does not know.
-- name: The release supports the write budget
+# Gateways follow their nodes, and would lose their readings until then.
+- name: The upgraded nodes will accept the gateway
   ansible.builtin.assert:
-    that: rolling_to is version('0.6', '>=') or not millrace_machine.names_write_budget
+    that: gateway is version('0.14.0', '>=')
     fail_msg: >-
-      {{ inventory_hostname }} has a write budget, which {{ rolling_to }} does not support. First run the playbook site
-      with millrace_version={{ rolling_from }} and millrace_log_writes_per_day=0, and without log.writes_per_day or
-      log.writes_burst in millrace_settings.
+      {{ inventory_hostname }} runs a gateway of {{ gateway }}, which nodes after 0.14.0 refuse. Install millrace-gateway
+      {{ rolling_from }} there, and restart it.
     quiet: true
-  when: rolling_for == 'rollback'
-
-- name: The release supports MQTT
-  ansible.builtin.assert:
-    that: rolling_to is version('0.6', '>=') or not millrace_machine.names_mqtt
-    fail_msg: >-
-      {{ inventory_hostname }} has MQTT settings, which {{ rolling_to }} does not support. First run the playbook site
-      with millrace_version={{ rolling_from }}, without the millrace_mqtt variables, and without mqtt in millrace_settings.
-    quiet: true
-  when: rolling_for == 'rollback'
-
-- name: The release supports webhooks
-  ansible.builtin.assert:
-    that: rolling_to is version('0.8', '>=') or not millrace_machine.names_webhooks
-    fail_msg: >-
-      {{ inventory_hostname }} has webhook files, which {{ rolling_to }} does not support. First run the playbook site
-      with millrace_version={{ rolling_from }}, and without millrace_webhook_files.
-    quiet: true
-  when: rolling_for == 'rollback'
-
-- name: The release supports rules
-  ansible.builtin.assert:
-    that: rolling_to is version('0.6', '>=') or not millrace_machine.names_rules
-    fail_msg: >-
-      {{ inventory_hostname }} has settings for rules, which {{ rolling_to }} does not support. First run the playbook site
-      with millrace_version={{ rolling_from }}, and without millrace_rule_files and millrace_alertmanager.
-    quiet: true
-  when: rolling_for == 'rollback'
-
-- name: The release supports quotas
-  ansible.builtin.assert:
-    that: rolling_to is version('0.7', '>=') or not millrace_machine.names_quotas
-    fail_msg: >-
-      {{ inventory_hostname }} has settings for quotas, which {{ rolling_to }} does not support. First run the playbook site
-      with millrace_version={{ rolling_from }}, without the millrace_quota variables, and without quotas in millrace_settings.
-    quiet: true
-  when: rolling_for == 'rollback'
-
-- name: The release supports the settings for devices
-  ansible.builtin.assert:
-    that: rolling_to is version('0.7', '>=') or not millrace_machine.device_keys_of_0_7
-    fail_msg: >-
-      {{ inventory_hostname }} has the settings {{ millrace_machine.device_keys_of_0_7 | join(', ') }}, which {{ rolling_to }}
-      does not support. First run the playbook site with millrace_version={{ rolling_from }}, without them in
-      millrace_settings and millrace_mqtt_rules, and without the millrace_rejected variables.
-    quiet: true
-  when: rolling_for == 'rollback'
+  vars:
+    gateway: "{{ millrace_common_look.packages['millrace-gateway'] | default(rolling_from) }}"
+  when: rolling_to != rolling_from and 'millrace-gateway.service' in millrace_units.running
 
 # A running node may have outlived its files, such as a configuration that was edited by hand.
 - name: The node can start again

@@ -11,6 +11,7 @@ A site with data is of the kind that its hosts have. Only for a new one does the
 """
 import hashlib
 import pathlib
+import re
 from typing import Any
 
 from ansible.plugins.action import ActionBase  # type: ignore
@@ -20,6 +21,7 @@ Host = dict[str, Any]  # An element of millrace_nodes, with `look`: the result o
 FOUNDING_SIZES = (1, 3, 5, 7, 9)
 DEFAULT_REPLICAS = 3
 NODES_MAX = 32
+RELEASE_MIN = [0, 14]
 SITE_VARIABLES = ("millrace_replicas", "millrace_dead_after", "millrace_balance", "millrace_move_rate",
                   "millrace_managed")
 
@@ -60,10 +62,10 @@ def was_managed(host: Host) -> bool:
 class Site:
     """A site whose certificates come from the controller, or that has none."""
 
-    def __init__(self, name: str, hosts: list[Host], can_grow: bool, restores: str = "") -> None:
+    def __init__(self, name: str, hosts: list[Host], restores: str = "") -> None:
         """With `restores`, it is the site that a backup will make, whatever the hosts have now."""
         hosts = [{**host, "look": {}} for host in hosts] if restores else hosts
-        self.name, self.hosts, self.can_grow, self.restores = name, hosts, can_grow, restores
+        self.name, self.hosts, self.restores = name, hosts, restores
         self.present = [host for host in hosts if not host["absent"]]
         maps = [seen(host, "site") for host in hosts] or [{}]
         self.map = max(maps, key=lambda site: site.get("version", 0))
@@ -80,17 +82,16 @@ class Site:
     def _founders(self) -> set[int]:
         """A site keeps as many replicas as it has founders, so one that must grow anyway begins with at most three."""
         ids = sorted(host["id"] for host in self.present if not host["arbiter"])
-        if len(ids) in FOUNDING_SIZES or self.restores == "map" or not self.can_grow:
+        if len(ids) in FOUNDING_SIZES or self.restores == "map":
             return set(ids)
         return set(ids[:DEFAULT_REPLICAS if len(ids) > DEFAULT_REPLICAS else 1])
 
     def _member_ids(self) -> set[int]:
         if self.map:
             return set(self.nodes)
-        # The file of a removed node is out of date. Release 0.1.0 stores no fixed settings.
+        # The file of a removed node is out of date.
         sources = [host for host in self.present if has_data(host)] or self.hosts
-        ids = {number for host in sources for number in seen(host, "stored").get("node_ids")
-               or [node["server"] for node in seen(host, "node").get("nodes", [])]}
+        ids = {number for host in sources for number in seen(host, "stored").get("node_ids", [])}
         return ids or self._founders()
 
     # ---- What cannot be done ----
@@ -122,9 +123,6 @@ class Site:
         if down := [host for host in self.hosts if is_down(host)]:
             return [f"No host of site {self.name} that responds has data, and {listed(names(down))} cannot be reached. "
                     "A site is founded only if all its hosts respond, since one of them might have its data."]
-        if not self.can_grow and (self.joining or len(self.members) not in FOUNDING_SIZES):
-            return [f"Before release 0.6.0, a site has 1, 3, 5, 7 or 9 hosts and no arbiter. Change the hosts of site "
-                    f"{self.name}, or set millrace_version to 0.6.0 or later."]
         return []
 
     def _fixed_site_errors(self) -> list[str]:
@@ -132,14 +130,12 @@ class Site:
         if self.member_ids == {host["id"] for host in self.present} and not arbiters:
             return []
         serves = any(seen(host, "node").get("state", "waiting") != "waiting" for host in self.hosts)
-        if self.can_grow and not serves and self.member_ids == self._founders():  # An interrupted first run.
+        if not serves and self.member_ids == self._founders():  # An interrupted first run.
             return []
-        advice = ("Run the playbook upgrade with millrace_version set to 0.6.0 or later and -e millrace_finalize=true"
-                  if serves else "Start its nodes, and if necessary run the playbook upgrade with millrace_version set "
-                  "to 0.6.0 or later and -e millrace_finalize=true")
         return [f"Site {self.name} was created with the node ids {listed(sorted(self.member_ids))}, but the inventory "
                 f"lists {listed(sorted(host['id'] for host in self.present))}{' with an arbiter' if arbiters else ''}. "
-                f"Changing the nodes needs feature level 6. {advice}, then run this again."]
+                "Changing the nodes needs a site map. Start all nodes, finalize any upgrade with 'millrace cluster "
+                "finalize', and run this again."]
 
     def _cannot_join(self, host: Host) -> bool:
         return has_data(host) and not seen(host, "stored").get("join")
@@ -239,7 +235,7 @@ class ManagedSite(Site):
         hosts = [host if key_of(host) else {**host, "look": {**host["look"], "site": {}}} for host in hosts]
         self.is_blank = bool(restores) or not any(has_node(host) or was_managed(host) for host in hosts
                                                   if not host["absent"] or key_of(host))
-        super().__init__(name, hosts, True, restores)
+        super().__init__(name, hosts, restores)
         self.is_new, self.has_map = self.is_blank, not self.is_blank
 
     def _member_ids(self) -> set[int]:
@@ -337,7 +333,20 @@ class ManagedSite(Site):
                        "first": serving[0]["name"] if serving else plan["first"]}
 
 
-def plan_of(name: str, hosts: list[Host], can_grow: bool, restores: str = "", wants_managed: bool = False,
+def outdated(name: str, hosts: list[Host]) -> str:
+    """The package, the program and the running node can differ, since a package restarts nothing."""
+    found = sorted({f"{host['name']} has {release}" for host in hosts if not host["absent"] or seen(host, "node")
+                    for release in (*map(seen(host, "machine").get, ("installed", "program")),
+                                    seen(host, "node").get("version"))
+                    if release and [int(part) for part in re.findall(r"\d+", release)] < RELEASE_MIN})
+    if not found:
+        return ""
+    return (f"Site {name} stays as it is, because this collection needs release 0.14.0 or later, and {listed(found)}. "
+            "Take a backup, stop all nodes, install the new packages on each, and start them. To avoid the downtime, "
+            "first upgrade to 0.14.0 with the collection 2.8.0. See docs/operate/upgrading.md.")
+
+
+def plan_of(name: str, hosts: list[Host], restores: str = "", wants_managed: bool = False,
             kept_key: str = "") -> dict[str, Any]:
     def has_any(host: Host) -> bool:
         return has_node(host) or was_managed(host)
@@ -347,7 +356,7 @@ def plan_of(name: str, hosts: list[Host], can_grow: bool, restores: str = "", wa
         return ManagedSite(name, hosts, kept_key, restores).plan()
     if (wants_managed or kept_key) and (restores or not deciding):
         return ManagedSite(name, hosts, kept_key, restores).plan()
-    plan = Site(name, hosts, can_grow, restores).plan()
+    plan = Site(name, hosts, restores).plan()
     if wants_managed:
         plan["errors"].append(f"Site {name} has millrace_managed, but its nodes are not managed. Run the playbook "
                               "convert, or remove the variable.")
@@ -357,7 +366,7 @@ def plan_of(name: str, hosts: list[Host], can_grow: bool, restores: str = "", wa
 class ActionModule(ActionBase):  # type: ignore
     def run(self, tmp: None = None, task_vars: Any = None) -> dict[str, Any]:
         _, given = self.validate_argument_spec({
-            "site": {"type": "str", "required": True}, "can_grow": {"type": "bool", "required": True},
+            "site": {"type": "str", "required": True},
             "hosts": {"type": "list", "elements": "dict", "required": True},
             "restores": {"type": "str", "default": "", "choices": ["", "charter", "map", "conversion"]},
             "managed": {"type": "bool", "default": False}, "key_file": {"type": "path", "default": ""}})
@@ -368,5 +377,5 @@ class ActionModule(ActionBase):  # type: ignore
             variables = task_vars["hostvars"][host["name"]]
             hosts.append({**host, "look": variables.get("millrace_common_look", {}),
                           "site_variables": {name: variables.get(name) for name in SITE_VARIABLES}})
-        return {"changed": False,
-                **plan_of(given["site"], hosts, given["can_grow"], given["restores"], given["managed"], kept_key)}
+        return {"changed": False, "outdated": outdated(given["site"], hosts),
+                **plan_of(given["site"], hosts, given["restores"], given["managed"], kept_key)}

@@ -74,7 +74,6 @@ EXAMPLES = """
 
 LIMITS = ("rows_per_second", "bytes_per_second", "series_per_minute", "connections")
 TOKENS_MAX = 2
-LEVEL_TOKEN_DATES = 10
 ETC = pathlib.Path("/etc/millrace")
 Grant = dict[str, Any]
 
@@ -210,10 +209,9 @@ class Access:
                                 capture_output=True, text=True, check=False)
         node = json.loads(status.stdout)
         created: dict[str, list[int]] = {}
-        if node["level"] >= LEVEL_TOKEN_DATES:
-            for row in json.loads(self.admin("token", "list", "--json"))["tokens"]:
-                if not row["expired"]:
-                    created.setdefault(row["client"], []).append(row["created_unix_s"] or 0)
+        for row in json.loads(self.admin("token", "list", "--json"))["tokens"]:
+            if not row["expired"]:
+                created.setdefault(row["client"], []).append(row["created_unix_s"] or 0)
         proofs = {name: proof_of(token, max(created[name])) for name, token in self.issued.items() if name in created}
         for client in clients:
             name = client["name"]
@@ -223,7 +221,7 @@ class Access:
             possible = [proof_of(token, time) for time in created.get(name, [])]
             if self.proofs.get(name) in possible:
                 proofs[name] = self.proofs[name]
-            elif name in self.known and node.get("tls", {}).get("mode", "off") == "off":
+            elif name in self.known and node["tls"]["mode"] == "off":
                 # A run that turns on TLS restarts the nodes only later, and a token must not travel in plain text.
                 self.warnings.append(f"The token of {name} is not checked, since the node has no TLS yet. The next "
                                      "run checks it.")

@@ -2,7 +2,6 @@
 """What the roles need to know of a machine and its node, in one round trip."""
 import contextlib
 import hashlib
-import http.client
 import json
 import os
 import pathlib
@@ -19,7 +18,7 @@ from ansible.module_utils.basic import AnsibleModule  # type: ignore
 DOCUMENTATION = """
 module: millrace_info
 short_description: Looks at a machine and at the node that runs on it
-description: Changes nothing. It works on a bare machine, and with every release.
+description: Changes nothing. It works on a bare machine too.
 author: The Millrace maintainers
 options:
   controller_time:
@@ -54,7 +53,7 @@ machine:
     The installed release, system, architecture, memory and free space; whether it is a container, has data, and is
     noted for a restart; how many seconds its clock is ahead of the controller's, with the way to the host; its
     IP addresses; whether its firewall admits any client network; in C(flash), C(SD) or C(eMMC) if the data is on such a
-    device, and otherwise an empty string; whether its configuration names a setting of the write budget. For a managed
+    device, and otherwise an empty string; in C(program), the release of the millraced in the PATH. For a managed
     site, C(site_key) is the SHA-256 of its key, C(member) is the node's keys/member.json, and C(restoring) says that
     a restore is unfinished. C(edited) lists the configuration files that are neither the package's nor Ansible's.
     C(has_given_tokens) says that a controller has set up the site's clients through this machine.
@@ -108,11 +107,6 @@ FILES = (CONFIG, GATEWAY_CONFIG, FIREWALL, "/etc/millrace/client.conf", "/etc/mi
 PACKAGES = ("millrace*", "postgresql-*-millrace", "chrony", "nftables", "openssl")
 UNITS = ("millraced.service", "millrace-gateway.service", "millrace-firewall.service", "millrace-backup.timer",
          "chrony.service")
-ADMIN_PORT = 7403
-LEVEL_SITE_MAP = 6
-# Rule keys such as `name` and `value` are left out, since a tag or a broker may have them too.
-DEVICE_KEYS_OF_0_7 = re.compile(r"^[ -]+(rejected_bytes|rejected_retention|packet_bytes|flatten|client_tag|trust_time"
-                                r"|overwrite|disable):", re.M)
 MIB = 1 << 20
 FLASH_OF_CARD_TYPE = {"SD": "SD", "SDcombo": "SD", "MMC": "eMMC"}  # As the kernel's MMC bus names them.
 
@@ -199,18 +193,13 @@ def look_at_machine(controller_time: int, data_device: str, version: str) -> dic
     system = platform.freedesktop_os_release()
     return {
         "installed": version.partition("-")[0],
+        "program": output("millraced", "--version").rpartition(" ")[2],
         "system": f"{system['ID']} {system.get('VERSION_ID', 0)}",
         "arch": output("dpkg", "--print-architecture"),
         "container": output("systemd-detect-virt", "--container") not in ("", "none"),
         "memory_mib": memory_mib(),
         "free_mib": shutil.disk_usage(data).free // MIB,
         "flash": flash_of(data_device or device_of(data)),
-        "names_write_budget": bool(re.search(r"^[^#\n]*\bwrites_(per_day|burst)\b", read(CONFIG), re.M)),
-        "names_webhooks": "webhook_files" in read(CONFIG),
-        "names_rules": bool(re.search(r"^(rules|alertmanager)\b", read(CONFIG), re.M)),
-        "names_quotas": bool(re.search(r"^quotas\b", read(CONFIG), re.M)),
-        "device_keys_of_0_7": sorted(set(DEVICE_KEYS_OF_0_7.findall(read(CONFIG)))),
-        "names_mqtt": bool(re.search(r"^mqtt\b", read(CONFIG), re.M)),
         "has_data": os.path.isdir(DATA) and bool(set(os.listdir(DATA)) - {"lost+found"}),
         "is_managed": os.path.exists(MEMBER),
         **look_at_keys(DATA),
@@ -262,31 +251,13 @@ def look_at_files(data: str, config: str) -> dict[str, Any]:
     return stored
 
 
-def look_at_first_release() -> dict[str, Any]:
-    """It has no admin socket, and tells less."""
-    connection = http.client.HTTPConnection("127.0.0.1", ADMIN_PORT, timeout=5)
-    try:
-        connection.request("GET", "/status")
-        status = json.load(connection.getresponse())
-        same = ("server", "name", "version", "cluster", "ready_detail", "nodes", "meta_leader")
-        return {**{name: status[name] for name in same},
-                "state": "serving" if status["ready"] else "waiting",
-                "leads": sum(shard["leader"] == status["server"] for shard in status["shards"]),
-                "level": status.get("level", 1), "speaks": status.get("speaks", 1),
-                "tls": status.get("tls", {"mode": "off"})}
-    except (OSError, http.client.HTTPException, ValueError, KeyError):
-        return {}
-    finally:
-        connection.close()
-
-
 def look_at_node() -> dict[str, Any]:
     text = output("millrace", "node", "status", "--json", "--socket", SOCKET) if os.path.exists(SOCKET) else ""
-    return dict(json.loads(text)) if text else look_at_first_release()
+    return dict(json.loads(text)) if text else {}
 
 
 def look_at_site(node: dict[str, Any]) -> dict[str, Any]:
-    if node.get("speaks", 0) < LEVEL_SITE_MAP:
+    if not node:
         return {}
     site = json.loads(output("millrace", "cluster", "nodes", "--json", "--node", SOCKET) or "null")
     return dict(site) if site and site["version"] else {}
@@ -299,7 +270,7 @@ def troubles_of(node: dict[str, Any], site: dict[str, Any]) -> list[str]:
     troubles = [f"node {other['server']} at {other['host']} is down" for other in node["nodes"] if not other["up"]]
     if node["state"] not in ("serving", "drained"):
         troubles.append(f"its node is {node['state']}: {node['ready_detail']}")
-    if troubles or len(node["nodes"]) == 1 or "caught_up" not in node:
+    if troubles or len(node["nodes"]) == 1:
         return troubles
     # Like a single node, a site with one or two voters in a shard can never spare one. Its writes pause in a restart.
     if any(len(shard["target"]) < 3 for shard in site.get("shards", [])):
@@ -323,8 +294,8 @@ def main() -> None:
         if given["whole_within"] is not None and (troubles := troubles_of(node, site)):
             fault = f"The site is not whole, says {platform.node()}: {'; '.join(troubles)}."
         elif given["map_within"] is not None and not site:
-            fault = (f"{platform.node()} has no site map, which comes with feature level {LEVEL_SITE_MAP}. Check that "
-                     "all nodes run, and finalize any upgrade with 'millrace cluster finalize'.")
+            fault = (f"{platform.node()} has no site map. Check that all nodes run, and finalize any upgrade with "
+                     "'millrace cluster finalize'.")
         else:
             break
         if time.monotonic() > deadline:

@@ -177,16 +177,13 @@ class Member:
             "its gateway is new": shutil.which("millrace-gateway") and not (ETC / "gateway-site.yaml").exists()}
         return [reason for reason, holds in reasons.items() if holds]
 
-    def gateway_is_limited(self, status: dict[str, Any]) -> bool:
-        """Whether `millrace join` could give the gateway more than an admin has left it."""
+    def gateway_is_revoked(self, status: dict[str, Any]) -> bool:
+        """Whether an admin has revoked the gateway, which `millrace join` would undo."""
         if not (ETC / "gateway-site.yaml").exists() or not status.get("ready"):
             return False
         clients = json.loads(admin("role", "list", "--json"))["clients"]
         own = next((client for client in clients if client["name"] == f"gateway-{status['server']}"), None)
-        if own is None or own["tokens"] == 0:
-            return True
-        is_restricted = own["databases"] or sorted(own["roles"]) != ["reader", "writer"] or any(own["limits"].values())
-        return bool(is_restricted) and status["speaks"] < 10  # Later releases keep the restrictions.
+        return own is None or own["tokens"] == 0
 
     def refresh(self) -> None:
         if (ETC / "member.yaml").exists() and not node_status():
@@ -201,13 +198,13 @@ class Member:
                                  "join' on one node at a time, which restarts it.")
         if not (reasons := self.reasons_to_join(status)):
             return
-        if self.gateway_is_limited(status):
+        if self.gateway_is_revoked(status):
             self.warnings.append(f"Node {status['server']} needs 'sudo millrace join', since {' and '.join(reasons)}. "
                                  f"That was left to you, because it would renew the client gateway-{status['server']}, "
-                                 "which an admin has revoked or restricted.")
+                                 "which an admin has revoked.")
             return
         options = [f"--host={self.given['host']}"] if self.has_moved(status) else []
-        if options and self.given["peers"] and not status["ready"] and "--peer" in millrace("join", "--help"):
+        if options and self.given["peers"] and not status["ready"]:
             options.append(f"--peer={','.join(self.given['peers'])}")
         self.run_join(*options)
 

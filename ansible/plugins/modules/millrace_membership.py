@@ -13,10 +13,6 @@ options:
     description: The name of the site, for messages.
     type: str
     required: true
-  can_grow:
-    description: Whether the release can add and remove nodes.
-    type: bool
-    required: true
   hosts:
     description: The hosts of the site, each with C(name), C(id), C(host), C(zone), C(arbiter) and C(absent).
     type: list
@@ -43,12 +39,12 @@ EXAMPLES = """
 - name: Compare the members with the inventory
   millrace.edge.millrace_membership:
     site: harbour
-    can_grow: true
     hosts: "{{ millrace_nodes }}"
 """
 
 RETURN = """
 errors: {description: Why the site cannot become what the inventory describes., returned: always, type: list}
+outdated: {description: What to do if a host has a release before 0.14.0. Otherwise empty., returned: always, type: str}
 is_new: {description: No host that responds has data., returned: always, type: bool}
 is_managed: {description: "The site is managed, or will be founded as such.", returned: always, type: bool}
 is_converted: {description: A host has a managed node or is getting one., returned: for a managed site, type: bool}

@@ -123,8 +123,6 @@ def run(*command: str | pathlib.Path) -> str:
 
 
 def split_options(split: int) -> list[str]:
-    if split and "--split" not in run("millrace", "restore", "--help"):
-        raise Refusal("millrace_restore_split needs release 0.11.0 or later. Raise millrace_version.")
     return ["--split", str(split)] if split else []
 
 
@@ -156,12 +154,10 @@ def start_isolated(settings: dict[str, Any], data: pathlib.Path) -> None:
         overrides = [f"node.data_dir={data}", f"listen.admin_socket={socket}", "listen.host=0.0.0.0",
                      "listen.admin_host=0.0.0.0", "tls.cert=", "tls.key=", "tls.ca=", "tls.deny=", "tls.mode=accept",
                      "log_level=error"]
-        # A backup has stored rules too. Releases before 0.8.0 have neither those nor the option.
-        usage = subprocess.run(["millraced", "--help"], capture_output=True, text=True, check=False).stdout
-        skip = ["--skip-documents"] if "--skip-documents" in usage else []
         with open(log, "wb") as output, subprocess.Popen(
                 ["unshare", "--net", "choom", "-n", "1000", "--", "setpriv", "--pdeathsig", "KILL", "millraced",
-                 "--config", str(config), *skip, *(f"--set={override}" for override in overrides)],
+                 "--config", str(config), "--skip-documents",  # A backup has stored rules too.
+                 *(f"--set={override}" for override in overrides)],
                 stdin=subprocess.DEVNULL, stdout=output, stderr=output, umask=0o077) as node:
             deadline, started = time.monotonic() + START_SECONDS_MAX, False
             while not started and node.poll() is None and time.monotonic() < deadline:
@@ -234,8 +230,8 @@ class Restore:
         if split and int(settings["cluster"].get("shards", DEFAULT_SHARDS)) != split:
             raise Refusal(f"Set cluster.shards to {split} in millrace_settings, like millrace_restore_split.")
         if split and not node_ids:
-            raise Refusal("The backup is too old to be split. Restore it without millrace_restore_split, upgrade the "
-                          "site, and split a new backup.")
+            raise Refusal("The backup is too old to be split. Restore it without millrace_restore_split, and split a "
+                          "new backup.")
         for part in self.parts():
             run("millrace", "fsck", part)
         placement = ["--nodes", ",".join(map(str, node_ids)), "--own-shards"] if node_ids else []
@@ -322,8 +318,7 @@ class ManagedRestore(Restore):
         cluster = f"{name[:48]}-{time.strftime('%Y%m%d%H%M%S', time.gmtime())}"
         for part in self.parts():
             run("millrace", "fsck", part)
-        knows_later = (site_id_of(self.data) == site_id_of(self.parts()[0]) != [] and (self.data / "keys").exists()
-                       and "--revocations-from" in run("millrace", "restore", "--help"))
+        knows_later = site_id_of(self.data) == site_id_of(self.parts()[0]) != [] and (self.data / "keys").exists()
         said = run("millrace", "restore", "--id", str(node_id), "--cluster", cluster, "--nodes", str(node_id),
                    *[f"--revocations-from={self.data}"] * knows_later, *split_options(split), *self.parts(), self.trial)
         self.warnings.append(" ".join(said.split()))

@@ -5,9 +5,7 @@ argument_specs:
     description: >-
       A token is written to C(site_NAME/CLIENT.token) in C(millrace_pki_dir), and nowhere else. Clients that the
       inventory does not name stay as they are. It warns of each token that the site does not accept, and the playbooks
-      then fail at their end. Roles need level 2, so this ends an upgrade from the first release.
-      It leaves an upgrade from a later one open. In a managed site, it undoes nothing that an admin has revoked or
-      restricted.
+      then fail at their end. In a managed site, it undoes nothing that an admin has revoked or restricted.
     options:
       millrace_clients:
         type: list
@@ -27,7 +25,7 @@ argument_specs:
             elements: str
             required: true
             choices: [reader, writer, editor, admin]
-            description: What it may do. An empty list removes the client. C(editor) needs release 0.12.0.
+            description: What it may do. An empty list removes the client.
           databases:
             type: list
             elements: str

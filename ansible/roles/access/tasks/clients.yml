@@ -2,21 +2,6 @@
 - name: The controller has the folder of the site
   ansible.builtin.import_role: {name: pki, tasks_from: issuer, rolespec_validate: false}
 
-# Finalizing ends the chance of a rollback, so the level of a node that this play has started is read first.
-- name: Read the feature level
-  millrace_info:
-  register: millrace_access_look
-  when: millrace_running | length == 0
-
-- name: A level that knows clients
-  ansible.builtin.command: millrace cluster finalize --node {{ millrace_socket }}
-  register: millrace_access_level
-  until: millrace_access_level is succeeded
-  retries: 10
-  delay: 1
-  changed_when: true
-  when: (millrace_running or millrace_access_look.node).level < 2
-
 - name: Clients that the site knows
   ansible.builtin.command: millrace role list --json --node {{ millrace_socket }}
   register: millrace_access_list

@@ -21,8 +21,8 @@ argument_specs:
         type: bool
         default: false
         description: >-
-          Backups of the timer have only the shards of their node, and cannot restore the site on their own. Requires
-          release 0.7.0, which otherwise fetches the other shards.
+          Backups of the timer have only the shards of their node, and cannot restore the site on their own. Otherwise
+          they fetch the other shards.
   fetch:
     short_description: Makes a backup now, and brings it to the controller as an archive
     description: If no node has every shard, that is one part. The playbook C(backup) fetches them all.
@@ -53,7 +53,7 @@ argument_specs:
         type: int
         description: >-
           The number of shards of the restored site, a multiple of the backup's. A site that is not managed also needs
-          it as C(cluster.shards) in C(millrace_settings). Requires release 0.11.0.
+          it as C(cluster.shards) in C(millrace_settings).
       millrace_restore_without_key:
         type: bool
         description: Restore a managed site although the controller lacks its C(site.key). It loses its CA and secrets.

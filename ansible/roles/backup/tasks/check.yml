@@ -28,16 +28,9 @@
     that: millrace_backup_archive.node_ids in [[], ids] and not millrace_plan.joining
     fail_msg: >-
       The backup is from a site with the node ids {{ millrace_backup_archive.node_ids | join(', ') }}, but the inventory
-      lists {{ ids | join(', ') }}. A backup below feature level 6 needs the same ids, and no arbiter. Restore it to those,
-      finalize the upgrade, and then change the hosts.
+      lists {{ ids | join(', ') }}. A backup without a site map needs the same ids, and no arbiter. Restore it to those,
+      and then change the hosts.
     quiet: true
   vars:
     ids: "{{ millrace_nodes | rejectattr('absent') | map(attribute='id') | list }}"
   when: not millrace_backup_archive.has_map
-
-- name: The release can read a site map
-  ansible.builtin.assert:
-    that: millrace_can_grow
-    fail_msg: The backup is at feature level 6 or later, which {{ millrace_version }} cannot read. Raise millrace_version.
-    quiet: true
-  when: millrace_backup_archive.has_map

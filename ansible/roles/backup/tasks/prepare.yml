@@ -12,7 +12,7 @@
 - name: The backup has a site map
   ansible.builtin.assert:
     that: millrace_backup_read.has_map
-    fail_msg: The backup is below feature level 6. Restore it without millrace_managed, upgrade the site, and convert it.
+    fail_msg: The backup has no site map. Restore it without millrace_managed, and then convert the site.
     quiet: true
 
 - name: Prepare the new data

@@ -7,7 +7,7 @@ argument_specs:
       millrace_version:
         type: str
         required: true
-        description: The release that runs on all nodes, as 0.5.0.
+        description: The release that runs on all nodes, which is 0.14.0 or later.
       millrace_managed:
         type: bool
         default: false

@@ -10,6 +10,15 @@
   # The playbook verify lists them among its faults.
   when: not millrace_common_reports | default(false)
 
+- name: The collection supports the release
+  ansible.builtin.assert:
+    that: millrace_version is version('0.14.0', '>=')
+    fail_msg: >-
+      This collection needs a millrace_version of 0.14.0 or later, not {{ millrace_version }}. Raise it, or use the
+      collection 2.8.0 for this site.
+    quiet: true
+  when: not millrace_common_reports | default(false)
+
 # Most tasks use the list, and would each compute it from the whole inventory.
 - name: List the hosts of the site
   ansible.builtin.set_fact:

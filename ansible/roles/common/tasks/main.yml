@@ -18,3 +18,10 @@
 - name: Leave out a host that was removed
   ansible.builtin.meta: end_host
   when: millrace_state == 'absent' and inventory_hostname not in millrace_plan.hosts and not millrace_common_removes | default(false)
+
+- name: The site runs a release that the collection supports
+  ansible.builtin.assert:
+    that: not millrace_plan.outdated
+    fail_msg: "{{ millrace_plan.outdated }}"
+    quiet: true
+  when: not millrace_common_reports | default(false)

@@ -2,7 +2,6 @@
 - name: Compare the members with the inventory
   millrace_membership:
     site: "{{ millrace_site }}"
-    can_grow: "{{ millrace_can_grow }}"
     hosts: "{{ millrace_nodes }}"
     managed: "{{ millrace_managed }}"
     key_file: "{{ millrace_site_dir }}/site.key"

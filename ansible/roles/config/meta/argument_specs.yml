@@ -21,7 +21,7 @@ argument_specs:
         default: ""
         description: >-
           The write budget, such as C(5GB). C(auto) sets 5GB on the hosts whose data is on SD or eMMC. Empty sets no
-          budget, but recommends one on such hosts; C(0) sets none and recommends none. Releases before 0.6.0 ignore it.
+          budget, but recommends one on such hosts; C(0) sets none and recommends none.
       millrace_log_writes_burst:
         type: raw
         default: ""
@@ -30,9 +30,7 @@ argument_specs:
         type: list
         elements: str
         default: []
-        description: >-
-          The OpenTelemetry resource attributes that become labels of every series. Releases before 0.8.0 do not
-          know the setting, so remove it before a rollback.
+        description: The OpenTelemetry resource attributes that become labels of every series.
       millrace_quota_names_percent:
         type: int
         default: 0
@@ -46,7 +44,7 @@ argument_specs:
         default: ""
         description: >-
           The bytes of rejected MQTT messages that a node keeps in a day for one client, such as C(32MiB). Empty keeps
-          the node's default. Releases before 0.7.0 ignore both C(millrace_rejected_) variables.
+          the node's default.
       millrace_rejected_retention:
         type: str
         default: ""
@@ -56,7 +54,7 @@ argument_specs:
         default: 0
         description: >-
           The port to which devices publish, such as 8883; 0 for none. The firewall opens it to
-          C(millrace_firewall_clients). Releases before 0.6.0 ignore all C(millrace_mqtt_) variables.
+          C(millrace_firewall_clients).
       millrace_mqtt_database:
         type: str
         default: ""
@@ -97,7 +95,7 @@ argument_specs:
         elements: str
         default: []
         description: >-
-          Files on the control machine that each describe a webhook for alerts, from release 0.8.0 on. The role
+          Files on the control machine that each describe a webhook for alerts. The role
           validates them, copies them to C(/etc/millrace/webhooks), and removes all other files there.
       millrace_rules:
         type: dict

@@ -27,14 +27,13 @@
     stdin: "{{ lookup('ansible.builtin.template', 'millraced.yaml.j2') }}"
   changed_when: false
   check_mode: false
-  when: millrace_installed != '' and millrace_installed is version('0.2', '>=')
+  when: millrace_installed != ''
 
 - name: Recommend a write budget for flash
   ansible.builtin.debug:
     msg: >-
       {{ inventory_hostname }} keeps its data on {{ millrace_machine.flash }}, which frequent small writes wear out.
-      {{ 'Set' if millrace_config_supports_budget else 'Upgrade to 0.6.0 or later, and set' }}
-      millrace_log_writes_per_day to auto or to a size such as 5GB, or set it to 0 to do without a write budget. See
+      Set millrace_log_writes_per_day to auto or to a size such as 5GB, or set it to 0 to do without a write budget. See
       docs/operate/sizing.md.
   when:
     - millrace_machine.flash != '' and not millrace_is_managed

@@ -7,5 +7,5 @@
   register: millrace_config_compared
   check_mode: true
   vars:
-    # A site gets its map a day after an upgrade, by itself. Its files stay valid until the next run of the playbook site.
+    # A site gets its first map by itself. Its files stay valid until the next run of the playbook site.
     millrace_config_joins: "{{ millrace_stored.join | default(false) }}"

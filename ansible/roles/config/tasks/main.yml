@@ -7,11 +7,11 @@
   ansible.builtin.include_tasks: rules.yml
   when:
     - millrace_rule_files | length > 0 or millrace_alertmanager | length > 0
-    - millrace_version is version('0.6', '>=') and not millrace_blank
+    - not millrace_blank
 
 - name: Webhook files
   ansible.builtin.include_tasks: webhooks.yml
-  when: millrace_config_has_webhooks and not millrace_blank
+  when: millrace_webhook_files | length > 0 and not millrace_blank
 
 # No node restarts while a host is down. A setting that no node has started with must not wait for the next power cut.
 - name: See whether the configuration needs a restart

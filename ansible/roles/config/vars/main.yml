@@ -2,12 +2,8 @@
 millrace_config_all: >-
   {{ millrace_config_base | combine(millrace_config_managed if millrace_is_managed else
                                     millrace_config_secure if millrace_has_tls else {},
-                                    millrace_config_budget if millrace_config_supports_budget else {},
-                                    millrace_config_mqtt if millrace_version is version('0.6', '>=') else {},
-                                    millrace_config_rules if millrace_version is version('0.6', '>=') else {},
-                                    millrace_config_quotas if millrace_version is version('0.7', '>=') else {},
-                                    millrace_config_rejected if millrace_version is version('0.7', '>=') else {},
-                                    millrace_config_otlp if millrace_version is version('0.8', '>=') else {},
+                                    millrace_config_budget, millrace_config_mqtt, millrace_config_rules,
+                                    millrace_config_quotas, millrace_config_rejected, millrace_config_otlp,
                                     {'cluster': {'join': true}} if millrace_config_joins and not millrace_is_managed else {},
                                     millrace_settings, recursive=true) }}
 millrace_config_base:
@@ -45,7 +41,6 @@ millrace_config_secure:
 
 # A budget slows writers that wait, so there is none unless the inventory asks for it. On flash, millrace init
 # sets one unless the configuration declines it.
-millrace_config_supports_budget: "{{ millrace_version is version('0.6', '>=') }}"
 millrace_config_budget: >-
   {%- set automatic = '5GB' if millrace_machine.flash else '' -%}
   {%- set per_day = automatic if millrace_log_writes_per_day == 'auto' else millrace_log_writes_per_day -%}
@@ -84,7 +79,7 @@ millrace_config_mqtt: >-
 millrace_config_secrets: "{{ dict(millrace_config_credentials, token='token_file') }}"
 millrace_config_rules: >-
   {%- set rules = dict(millrace_rules, files=['/etc/millrace/rules/*']) if millrace_rule_files else {} -%}
-  {%- if millrace_config_has_webhooks -%}
+  {%- if millrace_webhook_files -%}
   {%- set _ = rules.update(millrace_rules, webhook_files=['/etc/millrace/webhooks/*']) -%}
   {%- endif -%}
   {%- if 'external_labels' in rules -%}
@@ -96,10 +91,7 @@ millrace_config_rules: >-
   {%- endfor -%}
   {{ dict({'rules': rules, 'alertmanager': alertmanager}.items() | selectattr('1')) }}
 
-millrace_config_has_webhooks: "{{ millrace_webhook_files | length > 0 and millrace_version is version('0.8', '>=') }}"
-
-# Runs before the new file, $0, takes its place: so an interrupted run cannot forget a restart. A release that cannot
-# explain a change is restarted.
+# Runs before the new file, $0, takes its place: so an interrupted run cannot forget a restart.
 millrace_config_judge: |
   {{ millrace_new_config }}
   cp "$0" "$new"

@@ -4,8 +4,7 @@ argument_specs:
     short_description: Runs the gateway for Modbus, CoAP and OPC UA devices and for uplinks
     description: >-
       Installs the package C(millrace-gateway) in the release of the host's node, writes its configuration and the token
-      of the client C(gateway), and reloads or restarts it if any of these has changed. It needs release 0.6.0 or
-      later.
+      of the client C(gateway), and reloads or restarts it if any of these has changed.
     options: &options
       millrace_gateway:
         type: dict
@@ -19,7 +18,7 @@ argument_specs:
         type: int
         default: 0
         description: >-
-          The port on which the gateway serves Prometheus metrics, such as 7404, from release 0.7.0 on; 0 turns them
+          The port on which the gateway serves Prometheus metrics, such as 7404; 0 turns them
           off. It has no authentication. The firewall opens it to the nodes and the clients, and the role C(observe)
           scrapes it.
       millrace_uplinks:

@@ -27,12 +27,10 @@
 
 - name: The site can run its uplinks
   ansible.builtin.assert:
-    that:
-      - millrace_version is version('0.6', '>=')
-      - millrace_has_tls or not millrace_gateway_uplinks | selectattr('source') | list
+    that: millrace_has_tls or not millrace_gateway_uplinks | selectattr('source') | list
     fail_msg: >-
-      Site {{ millrace_site }} cannot run uplinks. They need release 0.6.0 or later, and TLS at the site if the center
-      has TLS. Change millrace_version or millrace_tls_mode, or remove millrace_uplinks.
+      Site {{ millrace_site }} cannot run uplinks. They need TLS at the site if the center has TLS. Change
+      millrace_tls_mode, or remove millrace_uplinks.
     quiet: true
   when: millrace_uplinks | length > 0
 
@@ -56,12 +54,3 @@
   loop: "{{ range(millrace_gateway.opcua | default([], true) | length) | list }}"
   vars:
     server: "{{ millrace_gateway.opcua[item] }}"
-
-- name: The site can collect from OPC UA servers
-  ansible.builtin.assert:
-    that: millrace_version is version('0.8', '>=')
-    fail_msg: >-
-      Site {{ millrace_site }} cannot collect from OPC UA servers, which needs release 0.8.0 or later. Change
-      millrace_version, or remove the section opcua from millrace_gateway.
-    quiet: true
-  when: millrace_gateway.opcua is defined

@@ -4,10 +4,8 @@
   block:
     - name: Run the gateway
       ansible.builtin.include_tasks: run.yml
-      when: millrace_gateway_is_wanted and millrace_gateway_supported
+      when: millrace_gateway_is_wanted
 
     - name: Do without it
       ansible.builtin.import_tasks: stop.yml
-      when:
-        - not millrace_gateway_is_wanted or not millrace_gateway_supported
-        - "'millrace-gateway' in millrace_common_look.packages"
+      when: not millrace_gateway_is_wanted and 'millrace-gateway' in millrace_common_look.packages

@@ -1,5 +1,4 @@
 ---
-millrace_gateway_supported: "{{ (millrace_installed or millrace_version) is version('0.6', '>=') }}"
 millrace_gateway_is_wanted: >-
   {{ millrace_gateway | length > 0 or millrace_uplinks | length > 0 or millrace_monitoring | default(false) | bool }}
 # A managed site stores the uplinks to its centers. Only the others are listed in gateway.yaml.
@@ -11,8 +10,7 @@ millrace_gateway_all: >-
   {{ ({'log_level': 'info'} if millrace_is_managed else {'site': {'nodes': millrace_gateway_nodes}})
      | combine({'metrics': {'host': '::' if '[' in millrace_gateway_nodes | join else '0.0.0.0',
                             'port': millrace_gateway_metrics_port | int}}
-               if millrace_gateway_metrics_port | int and (millrace_installed or millrace_version) is version('0.7', '>=')
-               else {})
+               if millrace_gateway_metrics_port | int else {})
      | combine({'site': {'tls_ca': '/etc/millrace/tls/ca.crt', 'token_file': '/etc/millrace/gateway.token'}}
                if millrace_has_tls and not millrace_is_managed else {}, millrace_gateway, recursive=true)
      | combine({'opcua': millrace_gateway_opcua,

@@ -15,7 +15,7 @@ argument_specs:
         type: str
         description: >-
           How often the site backs itself up, such as C(12h), or C(0) for never. It keeps C(millrace_backup_keep) backups
-          on up to three nodes, and needs release 0.11.0. Without the variable, the site stays as it is.
+          on up to three nodes. Without the variable, the site stays as it is.
       millrace_backup_scheduled_dir:
         type: path
         default: /var/backups/millrace
@@ -26,14 +26,14 @@ argument_specs:
         default: []
         description: >-
           The networks, addresses and DNS names at which browsers open the web UI. The site's folder then gets
-          C(browser-ca.crt), which is valid only for them. It needs release 0.11.0.
+          C(browser-ca.crt), which is valid only for them.
       millrace_server_certificates:
         type: dict
         default: {}
         no_log: true
         description: >-
           From a name to one PEM text with a company's certificate, its chain and its key, which then serves HTTP and
-          MQTT. It belongs into a vault, and needs release 0.11.0.
+          MQTT. It belongs into a vault.
       millrace_rotate_force:
         type: bool
         default: false

@@ -3,7 +3,7 @@ argument_specs:
   main:
     short_description: Adds and removes nodes, and sets how the site places its replicas
     description: >-
-      It needs a site at feature level 6, and restarts no node. New hosts must have their package, firewall, certificate
+      It needs a site map, and restarts no node. New hosts must have their package, firewall, certificate
       and configuration. A setting whose variable is not defined keeps the value that the site has.
     options:
       millrace_replicas:

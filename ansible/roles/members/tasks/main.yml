@@ -6,13 +6,6 @@
     - millrace_plan.has_map and not millrace_is_managed
     - millrace_stored | length > 0 and not millrace_stored.join and inventory_hostname in millrace_mates
 
-- name: Settings that need a site map
-  ansible.builtin.debug:
-    msg: Site {{ millrace_site }} is below feature level 6, so zones and the variables of the role members have no effect yet.
-  when:
-    - millrace_is_first and not millrace_plan.has_map and not ansible_check_mode and not millrace_is_managed
-    - millrace_members_set | length > 0 or millrace_nodes | selectattr('zone') | list | length > 0
-
 - name: Changes of a site that does not run yet
   ansible.builtin.debug:
     msg: "Would run: millrace cluster {{ item | join(' ') }}"

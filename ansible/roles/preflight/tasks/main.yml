@@ -24,14 +24,13 @@
 - name: The variables fit a managed site
   ansible.builtin.assert:
     that:
-      - millrace_version is version('0.8', '>=') and millrace_tls_mode == 'demand'
+      - millrace_tls_mode == 'demand'
       - "'tls' not in millrace_settings | default({}) and not millrace_pki_deny | default([])"
       - (millrace_gateway | default({})).scrape | default([]) | selectattr('job', 'eq', 'millrace')
         | rejectattr('targets', 'defined') | list == []
     fail_msg: >-
-      A managed site needs release 0.8.0 or later, and always requires TLS. Remove millrace_tls_mode and
-      millrace_pki_deny, move the section tls from millrace_settings to millrace_stored_settings, and replace the scrape
-      job millrace with 'millrace_monitoring: true'.
+      A managed site always requires TLS. Remove millrace_tls_mode and millrace_pki_deny, move the section tls from
+      millrace_settings to millrace_stored_settings, and replace the scrape job millrace with 'millrace_monitoring: true'.
     quiet: true
   when: millrace_is_managed
 
@@ -104,7 +103,7 @@
 # A node that demands TLS and one without it cannot speak with each other.
 - name: A site with data changes over to TLS in two steps
   ansible.builtin.assert:
-    that: "[mode, millrace_tls_mode if millrace_has_tls else 'none'] not in [['off', 'demand'], ['demand', 'none']]"
+    that: "[mode, millrace_tls_mode] not in [['off', 'demand'], ['demand', 'none']]"
     fail_msg: >-
       Site {{ millrace_site }} runs {{ 'without' if mode == 'off' else 'with' }} TLS. Run this with millrace_tls_mode
       set to accept first, and change its clients over.

@@ -5,7 +5,7 @@ argument_specs:
     description: >-
       Installs PostgreSQL and the package C(postgresql-NN-millrace) in the release of the host's node, and runs
       C(millrace sql serve) for each database. The passwords and the server's certificate are kept in the site's folder
-      on the controller. It needs release 0.8.0 or later.
+      on the controller.
     options:
       millrace_sql_databases:
         type: list

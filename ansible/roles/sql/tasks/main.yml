@@ -11,4 +11,4 @@
       ansible.builtin.shell:
         cmd: millrace sql stop && rm /etc/millrace-sql/ansible
         removes: /etc/millrace-sql/ansible
-      when: millrace_sql_databases | length == 0 and millrace_installed is version('0.8', '>=')
+      when: millrace_sql_databases | length == 0

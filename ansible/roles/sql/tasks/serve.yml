@@ -1,11 +1,11 @@
 ---
-- name: The release, the system and the names allow it
+- name: The system and the names allow it
   ansible.builtin.assert:
     that:
-      - millrace_version is version('0.8', '>=') and millrace_machine.system in millrace_sql_versions
+      - millrace_machine.system in millrace_sql_versions
       - millrace_sql_databases | reject('match', '(?a)(?!pg_|pg$|postgres$|template[01]$)\w[\w.-]{0,47}$') | list == []
     fail_msg: >-
-      millrace_sql_databases needs release 0.8.0 or later, one of {{ millrace_sql_versions | join(', ') }}, and names of
+      millrace_sql_databases needs one of {{ millrace_sql_versions | join(', ') }}, and names of
       up to 48 letters, digits, dots, hyphens and underscores that PostgreSQL does not reserve.
     quiet: true
 

@@ -3,7 +3,7 @@ argument_specs:
   main:
     short_description: Stores settings and documents once for a whole site
     description: >-
-      It runs C(millrace config) on one node of the site, and needs release 0.8.0 and a finalized upgrade. Whatever the
+      It runs C(millrace config) on one node of the site. Whatever the
       variables do not name stays as it is. The role needs no other one, so it also works for a site that
       C(millrace init) has made.
     options:

@@ -41,7 +41,7 @@
   changed_when: false
   failed_when: false
   check_mode: false
-  when: millrace_running.version | default('0') is version('0.2', '>=')
+  when: millrace_running | length > 0
 
 - name: Findings
   ansible.builtin.set_fact:

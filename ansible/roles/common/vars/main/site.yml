@@ -23,8 +23,7 @@ millrace_site_dir: "{{ millrace_pki_dir }}/{{ millrace_site_group }}"
 # The value of the site's tag at a center. It too follows from the group.
 millrace_site_label: "{{ millrace_site_group[5:] | replace('_', '-') }}"
 millrace_socket: /run/millrace/admin.sock
-millrace_can_grow: "{{ millrace_version is version('0.6', '>=') }}"
-millrace_has_tls: "{{ millrace_tls_mode != 'none' and millrace_version is version('0.2', '>=') }}"
+millrace_has_tls: "{{ millrace_tls_mode != 'none' }}"
 
 # As they were when the play began: this machine, its node if it runs, the node's files, and the same of the whole site.
 millrace_machine: "{{ millrace_common_look.machine }}"
