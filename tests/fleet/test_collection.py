@@ -33,12 +33,3 @@ def test_the_lists_of_variables_are_those_that_the_collection_defines():
     modules = {path.stem for path in ANSIBLE.glob("plugins/modules/*.py")}
     assert set(lists["millrace_common_public"].split()) == public
     assert set(lists["millrace_common_internal"].split()) == defined - public - modules
-
-
-def test_each_playbook_has_a_name_that_a_collection_allows():
-    hyphenated = list(ANSIBLE.glob("playbooks/*-*.yml"))
-    assert len(hyphenated) == 4
-    for path in hyphenated:
-        play, = yaml.safe_load(path.read_text())
-        name = play["ansible.builtin.import_playbook"]
-        assert name == path.name.replace("-", "_") and path.with_name(name).exists()

@@ -316,7 +316,7 @@ def test_a_site_whose_certificates_have_expired_recovers_without_a_restart(fleet
         fleet.certificate("s1n2")
     starts = fleet.starts("s1")
     assert "The certificate has expired" in fleet.play("verify", S1, fails=True)
-    fleet.play("rotate-certs", S1)
+    fleet.play("rotate_certs", S1)
     fleet.lab.wait("s1n2", "sudo millrace node wait --caught-up >/dev/null")
     assert post(fleet, "s1n2", fleet.token("s1")) == 204 and fleet.starts("s1") == starts
 
