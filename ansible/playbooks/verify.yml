@@ -17,9 +17,7 @@
       ansible.builtin.set_fact:
         verify_result:
           site: "{{ millrace_site }}"
-          faults: >-
-            {{ millrace_verify_faults
-               | default([millrace_plan.outdated if millrace_common_look is reachable else 'It cannot be reached.']) }}
+          faults: "{{ millrace_verify_faults | default([millrace_plan.outdated or 'It cannot be reached.']) }}"
           warnings: "{{ millrace_verify_warnings | default([]) }}"
 
     - name: Report
