@@ -33,8 +33,7 @@ static void note_result(struct gateway_backup *self, enum err err, bool lacks_fi
     pthread_mutex_unlock(&self->mutex);
 }
 
-/* Returns the seconds until the next attempt. An outage of the site is reported elsewhere, and one
- * of an older release or feature level keeps no files. */
+/* Returns the seconds until the next attempt. An outage of the site is reported elsewhere. */
 static uint64_t save(struct gateway_backup *self)
 {
     struct millrace_options options = {.timeout_ms = REQUEST_MS};
@@ -50,7 +49,7 @@ static uint64_t save(struct gateway_backup *self)
         note_result(self, err, response.size > 0 && response.data[0] == 1);
     (void)millrace_close(m);
     bytes_fini(&response);
-    return is_final || err == ERR_VERSION || err == ERR_INVALID ? REPEAT_S : RETRY_S;
+    return is_final ? REPEAT_S : RETRY_S;
 }
 
 static void run(void *arg)

@@ -8,7 +8,7 @@
 #include "storage/base/clk.h"
 #include "storage/base/log_line.h"
 
-enum { POLL_MS = 1000, OLD_SITE_POLL_MS = 30000, REPEAT_LOG_MS = 600000 };
+enum { POLL_MS = 1000, REPEAT_LOG_MS = 600000 };
 
 struct gateway_directory {
     const struct gateway_host *host;
@@ -72,7 +72,7 @@ static uint64_t poll_site(struct gateway_directory *self)
     err = known_site_update(self->client);
     if (err != ERR_OK && err != ERR_IO) {
         disconnect(self);
-        return err == ERR_VERSION ? OLD_SITE_POLL_MS : POLL_MS;
+        return POLL_MS;
     }
     check_file(self, known, err);
     if (site_directory_digest(&known->directory) != digest)

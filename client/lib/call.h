@@ -57,13 +57,6 @@ struct call {
     struct err_note result;
 };
 
-/** Whether this error of a call means that the node is too old for its type of frame. Such nodes
- * have no code for that, so this is the one message that the library reads. */
-static inline bool call_is_unknown_frame(enum err err)
-{
-    return err == ERR_INVALID && strstr(err_detail(), "are not for this port") != NULL;
-}
-
 /** Take over a call from its caller, and send it if a node is ready. A call of type FRAME_CANCEL
  * names the `request` to cancel and its session, `over`. It is done without a response. */
 void call_start(struct io *io, struct call *call);

@@ -110,7 +110,7 @@ MUST_CHECK enum err client_declare(struct millrace *m, struct table *table,
 MUST_CHECK enum err client_declare_nothing(struct millrace *m, struct table *table);
 
 /** Store the types that the site has for these fields, without deciding any. A lookup is not
- * repeated within a minute. Errors as above, and ERR_VERSION: a node is too old for it. */
+ * repeated within a minute. Errors as above. */
 MUST_CHECK enum err client_declare_look_up(struct millrace *m, struct table *table,
                                            const struct slice *names, size_t count);
 
@@ -122,9 +122,5 @@ MUST_CHECK enum err client_take_head(struct millrace *m, struct slice *table, st
                                      size_t count);
 /** Convert the names of m->fields that are Latin-1, likewise. ERR_NO_MEMORY. */
 MUST_CHECK enum err client_convert_fields(struct millrace *m, size_t count);
-
-/** As names_series(). Also ERR_LIMIT: a tag value is too long for the site's feature level. */
-MUST_CHECK enum err client_series(struct millrace *m, struct slice table, const struct tag *tags,
-                                  size_t tag_count, uint32_t *ret_series);
 
 #endif

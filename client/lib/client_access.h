@@ -23,7 +23,7 @@ enum millrace_code client_access_each(struct millrace *m, access_list_visit visi
 /** Visit the client with this name, if it exists. Errors as client_access(). */
 enum millrace_code client_access_get(struct millrace *m, struct slice name, access_list_visit visit,
                                      void *ctx);
-/** The same for 1 to ACCESS_PAGE_MAX names. MILLRACE_VERSION: below LEVEL_MANY_CLIENTS. */
+/** The same for 1 to ACCESS_PAGE_MAX names.  */
 enum millrace_code client_access_find(struct millrace *m, const struct slice *names, uint32_t count,
                                       access_list_visit visit, void *ctx);
 

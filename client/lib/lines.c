@@ -28,7 +28,7 @@ void lines_fini(struct lines *lines)
 enum err lines_write_row(struct millrace *m, const struct line *line, int64_t default_ns)
 {
     uint32_t series = 0;
-    enum err err = client_series(m, line->table, line->tags, line->tag_count, &series);
+    enum err err = names_series(m->names, line->table, line->tags, line->tag_count, &series);
 
     if (err != ERR_OK)
         return err;

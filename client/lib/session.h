@@ -93,9 +93,7 @@ const struct session_address *session_address(const struct session *session);
 const char *session_why(const struct session *session);
 /** Whether the node denied the last attempt: it does not know the token. */
 bool session_was_denied(const struct session *session);
-/** The feature level that the node supports, as it said in its last greeting. */
-uint32_t session_level(const struct session *session);
-/** The feature level of the site in that greeting; 0 below level 5. */
+/** The feature level of the site, as the node reported it in its last handshake. */
 uint32_t session_site_level(const struct session *session);
 /** The era of the site, as the node said in its last greeting. */
 uint32_t session_era(const struct session *session);

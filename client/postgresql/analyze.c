@@ -34,13 +34,11 @@ static struct extent measure(struct sample *sample)
     static const struct column time_ns = {.kind = COLUMN_TIME, .name = "time", .type = INT8OID};
     struct output outputs[] = {{.position = 0, .kind = PARTIAL_COUNT, .column = &time_ns},
                                {.position = 1, .kind = PARTIAL_MIN, .column = &time_ns},
-                               {.position = 2, .kind = PARTIAL_MAX, .column = &time_ns},
-                               {.position = 3, .column = &time_ns}};
-    struct request request = {.outputs =
-                                  list_make4(&outputs[0], &outputs[1], &outputs[2], &outputs[3]),
+                               {.position = 2, .kind = PARTIAL_MAX, .column = &time_ns}};
+    struct request request = {.outputs = list_make3(&outputs[0], &outputs[1], &outputs[2]),
                               .where = &sample->where,
                               .range = NANOS_ALL_TIME,
-                              .is_aggregated = sample->source->has_rows};
+                              .is_aggregated = true};
     struct extent extent = {.range = {PG_INT64_MAX, PG_INT64_MIN}};
     Datum values[lengthof(outputs)];
     bool nulls[lengthof(outputs)];
@@ -49,11 +47,7 @@ static struct extent measure(struct sample *sample)
     rows_start(sample->rows, statement_write(sample->source, &request));
     outer = MemoryContextSwitchTo(sample->row_memory);
     while (rows_next(sample->rows, values, nulls)) {
-        if (!request.is_aggregated) {
-            values[0] = Int64GetDatum(1);
-            values[1] = values[2] = values[3];
-        }
-        if (!request.is_aggregated || (!nulls[0] && !nulls[1] && !nulls[2])) {
+        if (!nulls[0] && !nulls[1] && !nulls[2]) {
             extent.rows += (double)DatumGetInt64(values[0]);
             extent.range.from_ns = Min(extent.range.from_ns, DatumGetInt64(values[1]));
             extent.range.to_ns = Max(extent.range.to_ns, DatumGetInt64(values[2]) + 1);

@@ -89,7 +89,6 @@ void remote_start_several(struct remote *remote, const char *text, const char *p
     remote_stop(remote);
     text = strings_to_utf8(text);
     remote->client = pool_acquire(remote->server, remote->user, remote->policy);
-    remote->level = millrace_feature_level(remote->client);
     code = millrace_influxql(remote->client, text, &options, &remote->cursor);
     if (code != MILLRACE_OK)
         fail(remote, code);

@@ -14,7 +14,6 @@
 struct remote {
     struct ArrowSchema schema; /* Valid from remote_start() until remote_stop(). */
     struct ArrowArray batch;   /* Valid from remote_next() until the next call. */
-    uint32 level;              /* The site's feature level, from remote_start() on. */
     bool reports_warnings;     /* The caller sets it to get the node's warnings as SQL warnings. */
     const char *policy; /* The caller sets it to read this retention policy of the database. */
 

@@ -174,7 +174,7 @@ static void add_statements(struct scan *scan, const struct where *where, struct 
     struct request request = {.outputs = choose_outputs(scan), .where = where, .range = range};
     struct bins bins = {0};
 
-    if (scan->shape.aggregates && scan->source->has_rows && find_bins(scan, &bins)) {
+    if (scan->shape.aggregates && find_bins(scan, &bins)) {
         add_aggregating(scan, request, &bins);
         return;
     }

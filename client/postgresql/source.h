@@ -15,9 +15,6 @@
 struct source {
     const struct table *table;
     struct remote *remote;
-    /* Whether the site has `row`, `exact_sum` and `first_time`. Without them, it can neither count
-     * rows nor return those that lack the selected fields. */
-    bool has_rows;
     List *fields; /* The names of all fields, including those that the foreign table lacks. */
     bool has_tested_tag; /* tag_test.h sets it once statements may name values of any row. */
 

@@ -106,21 +106,10 @@ static void keep_every_row(struct draft *draft)
 {
     const char *function = draft->request->is_aggregated ? "count" : NULL;
     int present = bms_next_member(draft->request->where->present, -1);
-    ListCell *cell;
 
-    if (draft->has_every_row)
-        return;
-    if (present > 0) {
-        (void)add_item(draft, function, &draft->source->table->columns[present]);
-    } else if (draft->source->has_rows) {
-        (void)add_item(draft, function, &table_time);
-    } else {
-        foreach (cell, draft->source->fields) {
-            if (pg_strcasecmp(lfirst(cell), "time") != 0)
-                (void)add_item(draft, NULL,
-                               &(struct column){.kind = COLUMN_FIELD, .name = lfirst(cell)});
-        }
-    }
+    if (!draft->has_every_row)
+        (void)add_item(draft, function,
+                       present > 0 ? &draft->source->table->columns[present] : &table_time);
 }
 
 /* ---- Clauses ---- */

@@ -2,8 +2,7 @@
  * statement.h - the SELECT statement that reads some outputs, and where its result has them.
  *
  * InfluxQL omits a row or a group that has none of the selected fields, and SQL must not. So a
- * statement also selects row(), or on an older site all fields, unless its condition guarantees one
- * of the selected fields.
+ * statement also selects row(), unless its condition guarantees one of the selected fields.
  *
  * InfluxQL allows only a field as the argument of an aggregate. So a statement with formulas reads
  * a subquery, which computes a column for each formula and field.
@@ -23,7 +22,7 @@ struct request {
     struct range range; /* It replaces that of `where`, and is not empty. */
     List *terms;        /* Strings that must hold besides those of `where`. */
 
-    /* Whether Millrace aggregates, by all tags among the outputs. That needs source.has_rows. */
+    /* Whether Millrace aggregates, by all tags among the outputs.  */
     bool is_aggregated;
     int64 bin_us;             /* 0: one group for the whole range. */
     const Bitmapset *outcome; /* The positions of the tests that are true for these rows. */
@@ -57,7 +56,7 @@ struct statement {
 struct statement *statement_write(struct source *source, const struct request *request);
 
 /** Make the first of several statements run them all, in one snapshot, and return it. They must
- * have the same parameters, and the site needs feature level 11. */
+ * have the same parameters. */
 struct statement *statement_combine(List *statements);
 
 /** Count a statement and those that follow it. */

@@ -193,7 +193,7 @@ void top_narrow(struct top *top, struct where *where, bool is_exact, struct rows
     struct band band;
 
     if (top->wants == WANTS_REST || !is_exact || wanted < 1 || list_length(where->ranges) != 1 ||
-        !where->source->has_rows || choose_window_us(top, where->range, wanted, &band) == 0 ||
+        choose_window_us(top, where->range, wanted, &band) == 0 ||
         read_times(&search, where->range, 1, 0, 1, &first) == 0 ||
         read_times(&search, where->range, -1, 0, 1, &last) == 0)
         return;

@@ -2,8 +2,7 @@
  * uplink_record.h - what a site remembers about one of its uplinks, apart from the position.
  *
  * The record is the uplink's state in the site's registry (registry.h). It is kept apart from the
- * marks for two reasons. It has to outlive `millrace uplink forget` and a drop of the database, and
- * gateways of release 0.6.0 must still be able to read the marks.
+ * marks, because it has to outlive `millrace uplink forget` and a drop of the database.
  *
  * Version 1 has this format:
  *
@@ -73,8 +72,8 @@ void uplink_record_write(const struct uplink_record *record, struct bytes *out);
  * other. */
 void uplink_record_exempt(struct uplink_guard *guard, int64_t from_ns, int64_t to_ns);
 
-/** Send a request to the registry of the client's site, and replace `response`. The response is
- * empty if the site is below LEVEL_REGISTRY. Errors: those of the node; ERR_TIMEOUT. */
+/** Send a request to the registry of the client's site, and replace `response`. Errors:
+ * those of the node; ERR_TIMEOUT. */
 MUST_CHECK enum err uplink_record_call(struct millrace *m, const struct registry_request *request,
                                        struct bytes *response);
 

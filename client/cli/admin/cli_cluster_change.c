@@ -125,7 +125,6 @@ static int send_request(const char *command, struct request *request,
 
     if (code != CLI_OK)
         return code;
-    /* An older release would only say that it does not know the frame. */
     code = cli_cluster_nodes_fetch(command, m, &request->before);
     if (code == CLI_OK)
         code = confirm(command, request);

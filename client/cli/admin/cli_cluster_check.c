@@ -167,14 +167,13 @@ static json_t *describe(const json_t *node)
 
     json_array_foreach(json_object_get(node, "shards"), at, shard) leads +=
         cli_json_integer(shard, "leader") == cli_json_integer(node, "server");
-    return json_pack(
-        "{s:I, s:s, s:s, s:s, s:I, s:i, s:i, s:O?}", "server",
-        (json_int_t)cli_json_integer(node, "server"), "name", cli_json_shown(node, "name"), "state",
-        cli_json_shown(node, "state"), "version", cli_json_shown(node, "version"), "level",
-        /* The first release has level 1 and does not say so. */
-        (json_int_t)(cli_json_integer(node, "level") ? cli_json_integer(node, "level") : 1),
-        "leads", leads, "damaged", (int)json_array_size(json_object_get(node, "damaged")),
-        "caught_up", json_object_get(node, "caught_up"));
+    return json_pack("{s:I, s:s, s:s, s:s, s:I, s:i, s:i, s:O?}", "server",
+                     (json_int_t)cli_json_integer(node, "server"), "name",
+                     cli_json_shown(node, "name"), "state", cli_json_shown(node, "state"),
+                     "version", cli_json_shown(node, "version"), "level",
+                     (json_int_t)cli_json_integer(node, "level"), "leads", leads, "damaged",
+                     (int)json_array_size(json_object_get(node, "damaged")), "caught_up",
+                     json_object_get(node, "caught_up"));
 }
 
 json_t *cli_cluster_check_site(const json_t *site)

@@ -454,7 +454,6 @@ static int confirm(struct millrace *m, const struct arguments *arguments)
 
 /* ---- Creating ---- */
 
-/* Nodes before 0.3.0 do not report the default retention. It then counts as unlimited. */
 static uint64_t default_retention_ns(struct millrace *m)
 {
     char *text = NULL;

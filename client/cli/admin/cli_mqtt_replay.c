@@ -179,7 +179,7 @@ static enum err write_row(struct replay *replay, struct millrace *m, struct entr
     struct line *row = &replay->row;
     struct destination to = {.m = m};
     uint32_t series = 0;
-    enum err err = client_series(m, row->table, row->tags, row->tag_count, &series);
+    enum err err = names_series(m->names, row->table, row->tags, row->tag_count, &series);
 
     if (err != ERR_OK)
         return err;

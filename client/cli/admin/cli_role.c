@@ -289,7 +289,7 @@ static int run(const struct arguments *arguments, const struct access_order *ord
 
     if (code != CLI_OK)
         return code;
-    if (order->op == ACCESS_LIST)
+    if (order->op == ACCESS_PAGE)
         code = list(m, arguments->json);
     else if (order->op == ACCESS_ENROLL)
         code = cli_enroll(m, operand, order, arguments->existing, stdout);
@@ -307,7 +307,7 @@ static int run_words(const struct arguments *arguments, int count, char **words)
         .databases = {(const char *)arguments->databases.data, arguments->databases.size}};
 
     if (count == 1 && strcmp(words[0], "list") == 0) {
-        order.op = ACCESS_LIST;
+        order.op = ACCESS_PAGE;
     } else if (count == 2 && strcmp(words[0], "drop") == 0) {
         order.op = ACCESS_DROP;
     } else if (count == 3 && (strcmp(words[0], "set") == 0 || strcmp(words[0], "enroll") == 0)) {

@@ -12,7 +12,6 @@
 #include "client/cli/common/cli_size.h"
 #include "client/cli/common/cli_time.h"
 #include "client/cli/output/cli_table.h"
-#include "client/common/protocol/level.h"
 #include "storage/text/plural.h"
 
 static const char usage[] =
@@ -341,12 +340,10 @@ static void print_title(const json_t *nodes, size_t away)
         level = its_level < level ? its_level : level;
         supported = its_supported < supported ? its_supported : supported;
     }
-    /* A node of the first release reports neither. */
     snprintf(title, sizeof title, "cluster %s, %s, level %" PRId64 "%s\n\n",
              cli_json_shown(first,
                             json_object_get(first, "site_name") != NULL ? "site_name" : "cluster"),
-             plural(json_array_size(nodes) + away, "node").text,
-             level > LEVEL_FIRST ? level : LEVEL_FIRST,
+             plural(json_array_size(nodes) + away, "node").text, level,
              away == 0 && supported > level ? " (to end the upgrade: millrace cluster finalize)"
                                             : "");
     cli_table_print_lines(title);

@@ -96,7 +96,7 @@ static struct slice name_before(struct slice name, char buffer[ACCESS_NAME_MAX])
     return (struct slice){buffer, name.size - 1};
 }
 
-/* The results are unchanged if the site has no such client, or no dates. */
+/* The results are unchanged if the site has no such client. */
 static enum millrace_code find_tokens(struct millrace *m, struct slice name,
                                       struct access_list_tokens *ret_tokens, uint32_t *ret_now_s)
 {
@@ -117,7 +117,7 @@ static enum millrace_code find_tokens(struct millrace *m, struct slice name,
         *ret_now_s = now_s;
     }
     bytes_fini(&response);
-    return got == MILLRACE_VERSION ? MILLRACE_OK : got;
+    return got;
 }
 
 static int report_drop(const char *name, const struct access_list_tokens *tokens, uint32_t at,

@@ -338,7 +338,7 @@ static enum err fetch_types(void *ctx, struct line *row, bool any_bytes)
     enum err err = client_policy_follow(m);
 
     if (err == ERR_OK)
-        err = client_series(m, row->table, row->tags, row->tag_count, &series);
+        err = names_series(m->names, row->table, row->tags, row->tag_count, &series);
     if (err != ERR_OK)
         return err;
     m->encoding = any_bytes ? ENCODING_BYTES : ENCODING_UTF8;

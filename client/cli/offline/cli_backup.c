@@ -151,7 +151,7 @@ static enum err take_site(struct backup *backup, const char *text)
 }
 
 /* The copy reads the node's files directly, so the site learns of it only from this. A backup must
- * not fail for lack of an audit entry, and older nodes reject the request. */
+ * not fail for lack of an audit entry. */
 static void announce(struct backup *backup, struct millrace *m)
 {
     struct bytes path = {0};

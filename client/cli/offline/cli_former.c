@@ -33,7 +33,7 @@ enum err cli_former_check(const char *backup, uint64_t cluster, bool splits)
     if (err == ERR_OK && splits && state.level < LEVEL_DOCUMENTS)
         err = err_set(ERR_INVALID,
                       "--split needs feature level %d, but the backup has level %" PRIu32
-                      ": restore it without --split, finalize the upgrade, and split a new backup",
+                      ": restore it without --split, start the site, and split a new backup",
                       (int)LEVEL_DOCUMENTS, state.level);
     cli_state_fini(&state);
     return err;

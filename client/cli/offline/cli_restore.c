@@ -248,7 +248,7 @@ static enum err choose_share(struct restore *restore)
     if (newest == NULL)
         return err_set(ERR_INVALID,
                        "--nodes needs backups of a site at feature level 6: restore this one with "
-                       "its old node IDs, finalize the upgrade, then add or remove nodes");
+                       "its old node IDs, start the site, then add or remove nodes");
     warn_of_old_arbiter(restore, &newest->map);
     site_recovery_found(&newest->map, nodes->list, nodes->count, restore->arbiter,
                         &restore->recovery);

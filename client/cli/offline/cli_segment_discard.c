@@ -113,7 +113,8 @@ static enum err check_only_replica(struct discard *discard)
     if (err != ERR_OK)
         return err;
     if (map->version == 0 || group >= map->group_count)
-        return err_set(ERR_VERSION, "the site has no map; run millrace cluster finalize first");
+        return err_set(ERR_VERSION,
+                       "the site has no map; start its nodes once, so that they create it");
     if (map->groups[group].voters != site_map_bit(map, discard->part.node))
         return err_set(ERR_INVALID,
                        "shard %" PRIu32 " has replicas on other nodes; start this node, which "

@@ -74,13 +74,10 @@ enum cli_impact cli_impact_tell(const char *command, struct millrace *m, struct 
                       : (enum err)millrace_influxql(m, (const char *)text.data, &options, &cursor);
     if (err == ERR_OK)
         err = print_rows(command, cursor, &impact);
-    /* The command itself reports a missing database or permission, and a site without InfluxQL has
-     * no such readers. */
-    if (err != ERR_OK && err != ERR_NOT_FOUND && err != ERR_DENIED && err != ERR_VERSION)
+    /* The command itself reports a missing database or permission. */
+    if (err != ERR_OK && err != ERR_NOT_FOUND && err != ERR_DENIED)
         cli_error(command, 0, "cannot check for uplinks, subscriptions and continuous queries: %s",
-                  strstr(err_detail(), "EXPLAIN is not supported") != NULL
-                      ? "the node is older than 0.7.0"
-                      : err_detail());
+                  err_detail());
     millrace_cursor_close(cursor);
     bytes_fini(&text);
     return impact;

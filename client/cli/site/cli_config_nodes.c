@@ -38,7 +38,7 @@ enum err cli_config_nodes_check_path(const json_t *node, const char *word)
     json_t *paths;
 
     if (settings == NULL)
-        return err_set(ERR_DENIED, "only an admin can see the settings, from release 0.8.0 on");
+        return err_set(ERR_DENIED, "only an admin can see the settings");
     paths = json_object();
     for (size_t i = 0; i < json_array_size(settings); i++) {
         const char *path = cli_json_string(json_array_get(settings, i), "path");

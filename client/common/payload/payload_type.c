@@ -169,11 +169,6 @@ static __attribute__((noinline)) enum err defer_tentative(struct payload *payloa
     if (count == 0)
         return ERR_OK;
     err = look_up(ctx, unknown, count);
-    if (err == ERR_VERSION) {
-        for (uint32_t i = 0; i < row->field_count; i++)
-            row->fields[i].is_inferred &= field_type_is_number(row->fields[i].type);
-        return ERR_OK;
-    }
     if (err == ERR_OK)
         err = payload_retype(payload, row, type_of, split, ctx);
     return err == ERR_TYPE_CONFLICT ? ERR_OK : err;

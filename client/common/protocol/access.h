@@ -65,10 +65,6 @@ enum access_role {
 /* Bits only for access_judge() and access_allows(). */
 enum { ACCESS_BOUND = 16, ACCESS_ANY = ACCESS_ROLES | ACCESS_BOUND };
 
-#define ACCESS_EDITOR_RULE                                                                     \
-    "the editor role requires feature level 11: upgrade all nodes, then run millrace cluster " \
-    "finalize"
-
 /** The name of one role, such as "reader". Static memory. */
 const char *access_role_name(enum access_role role);
 
@@ -78,7 +74,7 @@ static inline unsigned access_implied_roles(unsigned roles)
     return (roles & ACCESS_EDITOR) != 0 ? roles | ACCESS_READER : roles;
 }
 
-/** The roles as a program below LEVEL_EDITORS is told them, since it rejects an unknown one. */
+/** The roles as a site below LEVEL_EDITORS stores them. */
 static inline uint8_t access_roles_without_editor(unsigned roles)
 {
     return (uint8_t)(access_implied_roles(roles) & ~(unsigned)ACCESS_EDITOR);
@@ -243,17 +239,6 @@ enum access_op {
     ACCESS_SET_REVOKED = 15,   /* Only from a restore: the batch replaces the revoked tokens. */
 };
 
-#define ACCESS_REGISTER_RULE                                                                       \
-    "registering existing tokens requires feature level 12: upgrade all nodes, then run millrace " \
-    "cluster finalize"
-#define ACCESS_NEWER_RULE                                                                         \
-    "the older token is the only valid one, and dropping the expired one requires feature level " \
-    "12: upgrade all nodes, then run millrace cluster finalize"
-
-#define ACCESS_DATES_RULE                                                                         \
-    "the dates of tokens require feature level 10: upgrade all nodes, then run millrace cluster " \
-    "finalize"
-
 /** What a node has observed of a token. One that has been dropped since is skipped. */
 struct access_note {
     const uint8_t *hash; /* Borrowed. */
@@ -261,10 +246,6 @@ struct access_note {
     bool has_ended;      /* The node has seen its expiry pass. */
 };
 void access_put_note(const struct access_note *note, struct bytes *batch);
-
-#define ACCESS_LEVEL_RULE                                                                        \
-    "enrolling clients, or having over 1024, requires feature level 9: upgrade all nodes, then " \
-    "run millrace cluster finalize"
 
 static inline bool access_op_reads(uint8_t op)
 {

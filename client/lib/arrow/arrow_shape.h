@@ -7,8 +7,8 @@
  *     arrow_shape_survey() for each item --> arrow_shape_settle() --> arrow_shape_take() for each
  *
  * Announced types (statement.h) make that schema independent of the rows, except that a column of
- * numbers becomes as wide as its surveyed values need. Without an announcement, as from SHOW or an
- * older node, the series and cells of the survey decide.
+ * numbers becomes as wide as its surveyed values need. Without an announcement, as from SHOW, the
+ * series and cells of the survey decide.
  *
  * Thread   One at a time.
  */

@@ -143,7 +143,7 @@ static enum err look_up_series(struct arrow_write *writing, int64_t row, uint32_
             tags[count++] = (struct tag){slice_from_text(writing->tags[i]->name), text};
     }
     err = client_take_head(writing->m, &table, tags, count);
-    return err != ERR_OK ? err : client_series(writing->m, table, tags, count, ret_series);
+    return err != ERR_OK ? err : names_series(writing->m->names, table, tags, count, ret_series);
 }
 
 /* Clear the cache of series for a new batch. Without memory for it, each row is looked up. */

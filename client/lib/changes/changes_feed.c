@@ -296,7 +296,7 @@ static enum err load_shard(struct millrace_feed *feed, uint32_t number)
     return err == ERR_OK ? ERR_OK : err_wrap(err, "position \"%s\"", quote(key_of(feed).name).text);
 }
 
-/* Check the permission and the feature level, with a query that returns nothing. */
+/* Check the permission, with a query that returns nothing. */
 static enum err check_site(struct millrace_feed *feed)
 {
     struct changes_range range = range_of(feed, 0);

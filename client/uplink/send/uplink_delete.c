@@ -167,13 +167,9 @@ static enum err forward(struct uplink_delete *deletion, struct uplink_shard *sha
     enum err err = find_spans(deletion) ? send_part(deletion) : ERR_OK;
     const char *why = NULL;
 
-    if (err == ERR_VERSION)
-        why = "a delete was not forwarded, because the center is below feature level 7: upgrade "
-              "and finalize it, and " REMEDY;
-    else if (err == ERR_TOO_LARGE)
-        why = "a delete was too large for the center: " REMEDY;
-    if (why != NULL)
-        return finish(deletion, shard, removal, was_sent ? why : NULL);
+    if (err == ERR_TOO_LARGE)
+        return finish(deletion, shard, removal,
+                      was_sent ? "a delete was too large for the center: " REMEDY : NULL);
     if (err != ERR_OK || find_spans(deletion))
         return err;
     if (deletion->has_kept && !deletion->only_checks) {
@@ -215,11 +211,11 @@ enum err uplink_delete_step(struct uplink_delete *deletion, struct uplink_shard 
         return err == ERR_OK ? finish(deletion, shard, &removal, NULL) : err;
     }
     if (bytes.size == 0)
-        return finish(deletion, shard, &removal,
-                      removal.tombstone.index <= shard->unsent_upto
-                          ? NULL
-                          : "a delete was not forwarded, because this site was below feature level "
-                            "7: run millrace cluster finalize, and " REMEDY);
+        return finish(
+            deletion, shard, &removal,
+            removal.tombstone.index <= shard->unsent_upto
+                ? NULL
+                : "a delete was not forwarded, because a release before 0.7.0 made it: " REMEDY);
     if (deletion->shard != shard || deletion->removal.tombstone.index != removal.tombstone.index)
         err = begin(deletion, shard, bytes);
     return err == ERR_OK ? forward(deletion, shard) : err;

@@ -20,9 +20,6 @@
  * two at the site. */
 enum { ADVANCE_ROUNDS = 12 };
 
-/* The history of a site without a registry. All other histories are odd. */
-enum { HISTORY_UNNAMED = 2 };
-
 void uplink_identity_init(struct uplink_identity *identity, const struct uplink_config *config,
                           struct uplink_source *source, struct target *target, uint64_t seed)
 {
@@ -42,15 +39,10 @@ static struct uplink_clock clock_of(const struct uplink_identity *identity)
     return identity->source->ops->clock(identity->source);
 }
 
-static bool has_registry(const struct uplink_identity *identity)
-{
-    return identity->response.size > 0;
-}
-
 /* ---- The record ---------------------------------------------------------------------------- */
 
 /* Adopt the site's response, and take ownership of `response` once it is decoded. If the site has
- * no record, because it has only just reached LEVEL_REGISTRY, the one in memory is kept. */
+ * no record, the one in memory is kept. */
 static enum err take_view(struct uplink_identity *identity, struct bytes *response)
 {
     struct registry_view view;
@@ -91,12 +83,10 @@ static enum err call_site(struct uplink_identity *identity, const struct uplink_
     request.state = bytes_text(&state);
     if (tables.failed || state.failed)
         err = err_set(ERR_NO_MEMORY, "no memory for the uplink's record");
-    else if (source->ops->registry != NULL)
+    else
         err = source->ops->registry(source, &request, &response);
-    if (err == ERR_OK && response.size > 0)
+    if (err == ERR_OK)
         err = take_view(identity, &response);
-    else if (err == ERR_OK && has_registry(identity))
-        err = err_set(ERR_UNAVAILABLE, "a node is behind the site's feature level");
     /* A retried request conflicts with its own change, which is not an error. */
     if (err == ERR_OK && identity->view.conflict &&
         !slice_equal(identity->view.state, request.state))
@@ -108,21 +98,13 @@ static enum err call_site(struct uplink_identity *identity, const struct uplink_
     return err == ERR_OK ? ERR_OK : err_wrap(err, "the uplink's record at this site");
 }
 
-static enum err save(struct uplink_identity *identity, const struct uplink_record *record)
-{
-    if (has_registry(identity))
-        return call_site(identity, record);
-    identity->record = *record;
-    return ERR_OK;
-}
-
 /* ---- This site's history ------------------------------------------------------------------- */
 
 static uint64_t history_of(const struct uplink_identity *identity)
 {
     uint64_t words[] = {identity->view.installation, identity->view.incarnation};
 
-    return has_registry(identity) ? key_hash(words, sizeof words) | 1 : HISTORY_UNNAMED;
+    return key_hash(words, sizeof words) | 1;
 }
 
 /* Infer from the marks whether a guard is due, for an uplink without a record. The result is
@@ -166,10 +148,10 @@ static enum err review_history(struct uplink_identity *identity)
         return ERR_OK;
     if (record.history == 0)
         err = read_position(identity, &record.guard_due);
-    else if (record.history != HISTORY_UNNAMED)
+    else
         record.guard_due = UPLINK_GUARD_DUE;
     record.history = history_of(identity);
-    return err == ERR_OK ? save(identity, &record) : err;
+    return err == ERR_OK ? call_site(identity, &record) : err;
 }
 
 /* Refuse to continue if the center now binds another tag or none, because the site's rows would be
@@ -194,7 +176,7 @@ static enum err review_tag(struct uplink_identity *identity)
                        "center with millrace role set --tag, or set `tag`",
                        quote(slice_from_text(identity->record.tag)).text,
                        record.tag[0] != '\0' ? quote(slice_from_text(record.tag)).text : "none");
-    return err == ERR_OK ? save(identity, &record) : err;
+    return err == ERR_OK ? call_site(identity, &record) : err;
 }
 
 /* ---- The chain ----------------------------------------------------------------------------- */
@@ -219,8 +201,7 @@ static enum err refusal(const struct uplink_config *config, const struct registr
                    rival, quote(source->tag).text, source->id);
 }
 
-/* Send the current claim to the center. *ret_source borrows from `response`, and its token is 0 if
- * the center has no registry. */
+/* Send the current claim to the center. *ret_source borrows from `response`. */
 static enum err present(struct uplink_identity *identity, bool insists, struct bytes *response,
                         struct registry_source *ret_source)
 {
@@ -285,25 +266,23 @@ static enum err take_acceptance(struct uplink_identity *identity,
         record.token != 0 && record.token != source->token && record.token != source->parent;
     enum err err = ERR_OK;
 
-    if (source->token == 0 && record.token == 0)
-        return ERR_OK;
     if (record.token == 0 && record.guard_due != UPLINK_GUARD_IF_ROWS)
         err = is_replaced(identity, &lacks_rows);
     record.refills += lacks_rows;
     record.token = source->token;
-    record.accepted = source->token != 0;
+    record.accepted = true;
     if (source->takeover != 0 && source->takeover != record.takeover) {
         record.takeover = source->takeover;
         record.guard_due = UPLINK_GUARD_DUE;
     }
-    if (record.guard_due == UPLINK_GUARD_IF_ROWS && record.accepted && !source->is_first)
+    if (record.guard_due == UPLINK_GUARD_IF_ROWS && !source->is_first)
         record.guard_due = UPLINK_GUARD_NOT_DUE; /* Another uplink of this site sent the rows. */
     record.renamed[0] = identity->table[0] = identity->field[0] = '\0';
     if (source->field.size > 0)
         (void)snprintf(record.renamed, sizeof record.renamed,
                        "a field of table %s has another type at the center, and is stored as %s",
                        quote(source->table).text, quote(source->field).text);
-    return err == ERR_OK ? save(identity, &record) : err;
+    return err == ERR_OK ? call_site(identity, &record) : err;
 }
 
 /* Present the next claim of the chain. The site commits it before the center sees it, and keeps
@@ -316,14 +295,14 @@ static enum err advance_once(struct uplink_identity *identity)
     enum err err = ERR_OK;
 
     identity->advanced.time_ns = clock_of(identity).now_ns;
-    if (!has_registry(identity) || identity->target->ops->registry == NULL)
+    if (identity->target->ops->registry == NULL)
         return ERR_OK;
     if (record.accepted || record.counter == 0) {
         record.counter++;
         record.previous = record.nonce;
         record.nonce = rand_next(&identity->random) | 1;
         record.accepted = false;
-        err = save(identity, &record);
+        err = call_site(identity, &record);
     }
     if (err == ERR_OK)
         err = present_twice(identity, &response, &source);
@@ -372,7 +351,7 @@ static enum err set_guard(struct uplink_identity *identity)
         end_ns = now_ns;
     record.guard = (struct uplink_guard){.end_ns = end_ns};
     record.guard_due = UPLINK_GUARD_NOT_DUE;
-    return save(identity, &record);
+    return call_site(identity, &record);
 }
 
 /* Record a loss that the claim has found in the center's shards, like one that its registry
@@ -385,7 +364,7 @@ static enum err note_lost_pages(struct uplink_identity *identity)
     if (!identity->target->state.has_lost_pages)
         return ERR_OK;
     record.refills++;
-    err = save(identity, &record);
+    err = call_site(identity, &record);
     identity->target->state.has_lost_pages = err != ERR_OK;
     return err;
 }
@@ -396,11 +375,6 @@ static enum err fail(struct uplink_identity *identity, uint32_t failures, enum e
     if (err == ERR_OK || err == ERR_CANCELED || identity->target->failures > failures)
         return err;
     return target_fail(identity->target, err);
-}
-
-static bool lacks_database(const struct uplink_identity *identity)
-{
-    return has_registry(identity) && !identity->view.exists;
 }
 
 /* Wait for the database to be created. A spare machine, or a gateway that points at the wrong site,
@@ -423,7 +397,7 @@ enum err uplink_identity_claim(struct uplink_identity *identity)
 
     if (target->state.claimed)
         target_release(target);
-    if (err == ERR_OK && lacks_database(identity))
+    if (err == ERR_OK && !identity->view.exists)
         return await_database(identity);
     if (err == ERR_OK)
         err = review_history(identity);
@@ -457,7 +431,7 @@ static bool is_advance_due(const struct uplink_identity *identity, uint64_t now_
     uint64_t age_ns = now_ns - identity->advanced.time_ns;
     uint64_t every_ns = (uint64_t)identity->config->every_ns;
 
-    if (!has_registry(identity) || identity->target->ops->registry == NULL)
+    if (identity->target->ops->registry == NULL)
         return false;
     if (identity->advanced.hops != key_hash(identity->hops.data, identity->hops.size) ||
         identity->advanced.deletes != deletes)
@@ -480,7 +454,7 @@ enum err uplink_identity_check(struct uplink_identity *identity, bool has_news, 
 
     if (has_news || now_ns - identity->read_ns >= READ_EVERY_NS)
         err = call_site(identity, NULL);
-    if (err == ERR_OK && lacks_database(identity))
+    if (err == ERR_OK && !identity->view.exists)
         err = await_database(identity);
     if (err == ERR_OK)
         err = review_history(identity);
@@ -535,8 +509,8 @@ void uplink_identity_verified(struct uplink_identity *identity, uint64_t hours_d
         struct uplink_record record = identity->record;
 
         record.hours_different = hours_different;
-        err =
-            identity->record.hours_different != hours_different ? save(identity, &record) : ERR_OK;
+        err = identity->record.hours_different != hours_different ? call_site(identity, &record)
+                                                                  : ERR_OK;
     }
 }
 

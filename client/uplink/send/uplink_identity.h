@@ -24,9 +24,7 @@
  * Invited  A stored uplink mixes its invitation into the installation that it presents. The copy of
  *          a site that uses a new invitation is thus new to the center: it supersedes the others,
  *          and is guarded, since it may be the one that has lost history.
- * Levels   A site below LEVEL_REGISTRY keeps its record only in this structure, and has no chain.
- *          There is also no chain with a center below that level, or with a target that takes line
- *          protocol.
+ * Targets  There is no chain with a target that takes line protocol.
  * Thread   The sender's. All I/O and all times come from the source and the target.
  */
 #ifndef CLIENT_UPLINK_SEND_UPLINK_IDENTITY_H
@@ -43,7 +41,7 @@ struct uplink_identity {
     struct target *target;
     struct rand random;
 
-    struct bytes response;       /* The site's last response; empty if the site has no registry. */
+    struct bytes response;       /* The site's last response; empty before the first. */
     struct registry_view view;   /* Borrows from `response`, and is zeroed if that is empty. */
     struct uplink_record record; /* The record as the site has stored it. */
     struct bytes hops;           /* The hops for the next claim (registry_hops.h). */

@@ -84,16 +84,10 @@ void uplink_shard_refuse(struct uplink_shard *shard, const struct removal *remov
     (void)snprintf(shard->shared->refusal, sizeof shard->shared->refusal, "%s", why);
 }
 
-/* A site below level 7 cannot store this flag, and keeps the tombstones of pruning anyway. */
-static bool wants_pruning(const struct uplink_shard *shard)
-{
-    return shard->shared->wants_pruning && shard->reply.response.knows_removals;
-}
-
 static bool has_settings(const struct uplink_shard *shard)
 {
     return shard->reply.mark.wants_deletes == shard->shared->wants_deletes &&
-           shard->reply.mark.wants_pruning == wants_pruning(shard);
+           shard->reply.mark.wants_pruning == shard->shared->wants_pruning;
 }
 
 /* ---- Loading ------------------------------------------------------------------------------- */
@@ -126,7 +120,7 @@ enum err uplink_shard_prepare(struct uplink_shard *shard)
         return err;
     request = (struct mark_request){.op = MARK_SET, .mark = shard->reply.mark};
     request.mark.wants_deletes = shard->shared->wants_deletes;
-    request.mark.wants_pruning = wants_pruning(shard);
+    request.mark.wants_pruning = shard->shared->wants_pruning;
     err = prepare_state(shard, &request.mark);
     if (err == ERR_OK)
         err = call(shard, &request);
@@ -246,7 +240,7 @@ enum err uplink_shard_poll(struct uplink_shard *shard)
 
     if (err == ERR_OK && !shard->loaded)
         err = load(shard);
-    if (err == ERR_OK && !has_settings(shard)) /* The site has reached level 7. */
+    if (err == ERR_OK && !has_settings(shard))
         shard->changed = shard->urgent = true;
     return err == ERR_OK ? clear_done(shard) : err;
 }
@@ -294,7 +288,7 @@ enum err uplink_shard_save(struct uplink_shard *shard, uint64_t settled)
     DCHECK(shard->checkpoint.deleted >= shard->saved_deleted);
     request.mark.version = shard->reply.mark.version;
     request.mark.wants_deletes = shared->wants_deletes;
-    request.mark.wants_pruning = wants_pruning(shard);
+    request.mark.wants_pruning = shard->shared->wants_pruning;
     request.mark.refused = shard->reply.mark.refused;
     request.mark.refusal =
         refused->count > 0 ? slice_from_text(shared->refusal) : shard->reply.mark.refusal;

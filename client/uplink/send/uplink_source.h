@@ -35,7 +35,7 @@ struct uplink_source_ops {
                        struct changes_tables *tables);
     enum err (*page)(struct uplink_source *source, const struct changes_range *range,
                      const struct changes_page *page, struct query_place *place);
-    /* Behaves like uplink_record_call(). It is NULL if the site has no registry. */
+    /* Behaves like uplink_record_call().  */
     enum err (*registry)(struct uplink_source *source, const struct registry_request *request,
                          struct bytes *response);
 };

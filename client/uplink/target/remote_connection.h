@@ -44,7 +44,6 @@ struct remote_connection_events {
 struct remote_connection_site {
     uint64_t cluster;
     uint32_t generation, shards;
-    uint32_t level; /* The feature level that the node supports. */
 };
 
 /** A request. While the node reports a transient error, it is retried for up to
@@ -83,8 +82,6 @@ void remote_connection_free(struct remote_connection *conn); /* NULL is allowed.
 MUST_CHECK enum err remote_connection_connect(struct remote_connection *conn,
                                               struct remote_connection_site *ret_site);
 bool remote_connection_is_open(const struct remote_connection *conn);
-/** Return the feature level that the connected node supports. Its site may be at a lower one. */
-uint32_t remote_connection_level(const struct remote_connection *conn);
 /** Close the connection if there is one, and drop the queue. */
 void remote_connection_close(struct remote_connection *conn);
 

@@ -59,7 +59,6 @@ struct remote {
     struct pace pace;
     struct remote_connection *conn; /* Owned. */
     uint32_t shard_count;
-    uint32_t level; /* The feature level that the connected node supports. */
     uint64_t token; /* From the center's registry; 0 if it has given none. */
     uint64_t producer;
     uint32_t epoch;

@@ -220,12 +220,10 @@ enum err target_remove(struct target *target, const struct removal *removal, uin
     CHECK(target->state.is_site);
     err = target_drain(target);
     if (err != ERR_OK) /* The claim has ended, so do not return an error that says it is kept. */
-        return err == ERR_TOO_LARGE || err == ERR_VERSION ? ERR_INVALID : err;
+        return err == ERR_TOO_LARGE ? ERR_INVALID : err;
     CHECK(target->state.settled == target->state.written);
     err = target->ops->remove(target, removal, ret_kept);
-    return err == ERR_TOO_LARGE || err == ERR_VERSION
-               ? err
-               : conclude(target, target->state.settled, err);
+    return err == ERR_TOO_LARGE ? err : conclude(target, target->state.settled, err);
 }
 
 enum err target_query(struct target *target, const struct query *query,

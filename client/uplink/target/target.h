@@ -206,8 +206,7 @@ MUST_CHECK enum err target_delete(struct target *target, const struct tombstone 
  *
  * removal     Must have one pass, and 1 to ROW_SET_RUNS_MAX spans.
  * ret_kept    The number of rows that remain in its spans.
- * Errors      Two errors keep the claim: ERR_TOO_LARGE, and ERR_VERSION, which means that the
- *             center is below LEVEL_REMOVALS.
+ * Errors      ERR_TOO_LARGE keeps the claim.
  */
 MUST_CHECK enum err target_remove(struct target *target, const struct removal *removal,
                                   uint64_t *ret_kept);
@@ -229,7 +228,7 @@ MUST_CHECK enum err target_queries(struct target *target, const struct query *qu
                                    uint32_t count, struct millrace_result *results);
 
 /** Send a REGISTRY_CLAIM (registry_wire.h), connecting if necessary. `response` is replaced, and
- * *ret_source borrows from it. *ret_source is zeroed if the center has no registry. */
+ * *ret_source borrows from it.  */
 MUST_CHECK enum err target_register(struct target *target, const struct registry_request *request,
                                     struct bytes *response, struct registry_source *ret_source);
 

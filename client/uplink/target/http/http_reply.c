@@ -42,26 +42,15 @@ static struct slice message_from(struct slice body, const char *words)
     return (struct slice){reason.data, size < reason.size ? size : 0};
 }
 
-/* Whether the same lines can succeed later, for a server without reason codes. The last four limits
- * are those of Millrace before 0.9.0. */
+/* Whether the same lines can succeed later, for a server without reason codes. */
 static bool sounds_temporary(struct slice body, struct slice partial)
 {
     static const char *const limits[] = {"max-series-per-database", "max-values-per-tag"};
-    static const char *const quoting[] = {PARTIAL "field type conflict", PARTIAL "unable to parse",
-                                          PARTIAL "invalid "};
-    static const char *const others[] = {"is pending deletion", "takes no new", "has reached",
-                                         "would exceed", "quota"};
 
     for (size_t i = 0; i < sizeof limits / sizeof *limits; i++)
         if (message_from(body, limits[i]).size > 0)
             return true;
-    for (size_t i = 0; i < sizeof quoting / sizeof *quoting; i++)
-        if (slice_starts_with_any_case(partial, quoting[i]))
-            return false;
-    for (size_t i = 0; i < sizeof others / sizeof *others; i++)
-        if (find(partial, others[i]) != NULL)
-            return true;
-    return false;
+    return slice_starts_with_any_case(partial, PARTIAL "shard is pending deletion");
 }
 
 /* Read the count after the last " dropped=". An earlier one is part of a quoted name or value. */

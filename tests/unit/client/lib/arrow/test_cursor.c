@@ -9,7 +9,6 @@
 #include "client/lib/call.h"
 #include "client/lib/client.h"
 #include "client/lib/query.h"
-#include "client/lib/status.h"
 
 enum { SERVER = 7, CALLS_MAX = 8 };
 
