@@ -163,8 +163,7 @@ MILLRACE_API const char *millrace_version(void);
 
 /** A number for a series, to write rows to; the same for the same table and tags, in any order.
  * Does not wait. MILLRACE_INVALID: an empty name or value, or over 16 KiB of them together;
- * MILLRACE_LIMIT: a name over 1024 bytes, or such a tag value if the site was below feature level 5
- * when this client connected. */
+ * MILLRACE_LIMIT: a name over 1024 bytes. */
 MILLRACE_API enum millrace_code millrace_series(struct millrace *m, const char *table,
                                                 const struct millrace_tag *tags, size_t tag_count,
                                                 uint32_t *ret_series);

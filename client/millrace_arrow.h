@@ -21,8 +21,8 @@
  *           they are read. Batches and schemas stay valid until they are released, on any thread.
  * QUERIES   A client has one query in flight. Starting another one, or closing the client, ends it:
  *           reading rows that had not arrived by then fails with MILLRACE_CANCELED.
- * FAILOVER  A query is retried at another node if it changes nothing and no rows have arrived. From
- *           feature level 8, a single SELECT of raw rows also resumes after its last row, if its
+ * FAILOVER  A query is retried at another node if it changes nothing and no rows have arrived.
+ *           A single SELECT of raw rows also resumes after its last row, if its
  *           node fails or its reader pauses for long. docs/write/c-library.md has the details.
  * ERRORS    After any failed call of this header, millrace_last_error(NULL) on the same thread says
  *           why.
@@ -96,7 +96,7 @@ struct millrace_text_options {
 };
 
 /** Return the highest feature level that the site has reported to this client, which nodes do when
- * it connects to them. The manual names the level that a function of InfluxQL requires. */
+ * it connects to them.  */
 MILLRACE_API uint32_t millrace_feature_level(const struct millrace *m);
 
 /**
@@ -104,7 +104,6 @@ MILLRACE_API uint32_t millrace_feature_level(const struct millrace *m);
  * error of a single statement is reported with its result. `options` may be NULL.
  *
  * Errors  MILLRACE_INVALID: the text does not parse; MILLRACE_DENIED, MILLRACE_TIMEOUT, ...
- *         MILLRACE_VERSION: `params` need feature level 6
  */
 MILLRACE_API enum millrace_code millrace_influxql(struct millrace *m, const char *text,
                                                   const struct millrace_text_options *options,
@@ -114,8 +113,6 @@ MILLRACE_API enum millrace_code millrace_influxql(struct millrace *m, const char
  * Evaluate a PromQL expression at start_ns, start_ns + step_ns, ... up to end_ns, or, if step_ns
  * is 0, at end_ns alone. Times have a resolution of one millisecond. There is one result, with a
  * row for each sample: its time, its labels and "value".
- *
- * Errors  MILLRACE_VERSION: the site is below feature level 6, or below 7 if lookback_ms is set
  */
 MILLRACE_API enum millrace_code millrace_promql(struct millrace *m, const char *text,
                                                 int64_t start_ns, int64_t end_ns, int64_t step_ns,

@@ -54,7 +54,7 @@ struct millrace_feed_options {
  * name refers to now.
  *
  * Errors  MILLRACE_INVALID: also if the position was created for another table or other conditions;
- *         MILLRACE_LIMIT: too many positions; MILLRACE_VERSION: the site is below feature level 6
+ *         MILLRACE_LIMIT: too many positions
  */
 MILLRACE_API enum millrace_code millrace_changes_open(struct millrace *m,
                                                       const struct millrace_feed_options *options,

@@ -165,7 +165,7 @@ static void take_hello_ok(struct devices *devices, struct device *device, const 
     if (message_get_hello_ok(payload, size, &hello) != ERR_OK)
         return;
     device->sends_binary = !plan->text_rows && plan->fields <= BINARY_ROWS_FIELDS_MAX &&
-                           level_of(hello.agent) >= LEVEL_BINARY_ROWS;
+                           level_of(hello.agent) >= LEVEL_OLDEST;
     leader = level_leader_of(hello.agent);
     if (plan->follows_leader && leader != 0)
         atomic_store_explicit(&devices->writer->run->roster.leader, leader, memory_order_relaxed);

@@ -120,15 +120,14 @@ static void track_older(struct store *store, uint32_t newer)
 
 /* ---- Limits ---- */
 
-void store_quota_set(struct store *store, uint32_t percent, bool is_enforced)
+void store_quota_set(struct store *store, uint32_t percent)
 {
     store->quota.percent = percent;
-    store->quota.is_enforced = is_enforced;
 }
 
 static bool has_reserve(const struct store_quota *quota)
 {
-    return quota->is_enforced && quota->percent > 0 && quota->percent < QUOTA_OFF;
+    return quota->percent > 0 && quota->percent < QUOTA_OFF;
 }
 
 static uint64_t with_reserve(uint64_t capacity, uint64_t own)
@@ -203,7 +202,7 @@ static void follow_catalog(struct store *store)
         return;
     if (!quota_is_near(space)) {
         store_quota_fini(store);
-        *quota = (struct store_quota){quota->percent, quota->is_enforced, .basis = basis};
+        *quota = (struct store_quota){quota->percent, .basis = basis};
     } else if (take_census(store, space, basis.total)) {
         quota->basis = basis;
     }
@@ -216,7 +215,7 @@ enum err store_quota_check(struct store *store, struct slice key, uint64_t *ret_
     char text[QUOTA_TEXT_MAX];
     unsigned tier;
 
-    if (!quota->is_enforced)
+    if (quota->percent == 0)
         return ERR_OK;
     follow_catalog(store);
     if (quota->census.full_count == 0)

@@ -28,7 +28,6 @@ struct store;
 /** This is part of a store. A zeroed struct has no quotas. */
 struct store_quota {
     uint32_t percent;
-    bool is_enforced;
     struct store_quota_basis {
         uint64_t total, retired, active; /* Numbers of series, rounded down to steps. */
         uint64_t series_max, percent;
@@ -46,8 +45,8 @@ void store_quota_fini(struct store *store);
 /** Note the series of a block that is being applied. */
 void store_quota_note(struct store *store, const struct block_view *view);
 
-/** Set quotas.series_percent. Unless `is_enforced`, quotas are only reported. */
-void store_quota_set(struct store *store, uint32_t percent, bool is_enforced);
+/** Set quotas.series_percent.  */
+void store_quota_set(struct store *store, uint32_t percent);
 
 /** The number of series at which the shard takes no more from a database that has `own` of them. */
 uint64_t store_quota_series_max(const struct store *store, uint64_t own);

@@ -128,7 +128,7 @@ foreach(sub stress sim fuzz bench integration)
 endforeach()
 
 # The rules a script can see. Each check also shows that it can fail.
-foreach(check layers tidy symbols format names words figures releases unity)
+foreach(check layers tidy symbols format names words figures releases levels unity)
     set(script ${CMAKE_CURRENT_SOURCE_DIR}/check_${check}.py)
     add_test(NAME style.${check}
         COMMAND ${Python3_EXECUTABLE} ${script} ${PROJECT_SOURCE_DIR} ${PROJECT_BINARY_DIR})

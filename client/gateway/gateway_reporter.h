@@ -7,8 +7,6 @@
  * No source can make progress while the site is unreachable. So for some seconds after that, none
  * is reported for its silence.
  *
- * A site that does not know CONFIG_FLOWS gets the problems among the records as CONFIG_REPORT.
- *
  * Thread   The main one. The callbacks run on a thread of this module.
  */
 #ifndef CLIENT_GATEWAY_GATEWAY_REPORTER_H
@@ -20,7 +18,7 @@
 struct gateway_reporter;
 
 struct gateway_reporter_ops {
-    /* Add the entry GATEWAY_REPORT_RUNNING, if there is one, and pass each record to `take`. */
+    /* Describe the sources in `report`, if the site needs that, and pass each record to `take`. */
     void (*collect)(void *ctx, struct gateway_report *report, flow_fn take, void *take_ctx);
     /* The site's response, which is empty if this gateway has nothing to monitor. */
     enum err (*follow)(void *ctx, struct slice plan, const struct local_site *site);

@@ -5,35 +5,36 @@
 
 struct sources {
     const char *host;
-    uint64_t hash;
-    /* The example is the first source that only this machine can run, or else the first. */
-    const char *database; /* NULL while there is no source. */
-    char example[GATEWAY_REPORT_ERROR_MAX + 1];
-    bool is_local;
+    struct gateway_report *report;
+    bool
+        is_local; /* The example is the first source that only this machine can run, or else the first. */
 };
 
 static void add(struct sources *sources, const char *kind, const char *name, const char *database,
                 bool is_local)
 {
-    char text[sizeof sources->example];
+    struct gateway_report *report = sources->report;
+    char text[sizeof report->example];
     uint64_t pair[2];
 
     (void)snprintf(text, sizeof text, "%s %s%s%s", kind, name, is_local ? " on " : "",
                    is_local ? sources->host : "");
     pair[0] = key_hash(text, strlen(text));
     pair[1] = key_hash(database, strlen(database));
-    sources->hash += key_hash(pair, sizeof pair);
-    if (sources->database == NULL || (is_local && !sources->is_local)) {
-        sources->database = database;
+    report->sources += (uint32_t)key_hash(pair, sizeof pair);
+    if (!report->has_sources || (is_local && !sources->is_local)) {
+        (void)snprintf(report->host, sizeof report->host, "%s", sources->host);
+        (void)snprintf(report->database, sizeof report->database, "%s", database);
+        memcpy(report->example, text, strlen(text) + 1);
+        report->has_sources = true;
         sources->is_local = is_local;
-        memcpy(sources->example, text, strlen(text) + 1);
     }
 }
 
 void gateway_sources_report(const struct gateway_config *config, const char *host,
                             struct gateway_report *report)
 {
-    struct sources sources = {.host = host};
+    struct sources sources = {.host = host, .report = report};
     char port[sizeof "65535"];
 
     for (uint32_t i = 0; i < config->buses.count; i++) {
@@ -61,7 +62,4 @@ void gateway_sources_report(const struct gateway_config *config, const char *hos
     (void)snprintf(port, sizeof port, "%u", config->coap.port);
     if (config->coap.port != 0)
         add(&sources, "CoAP port", port, config->coap.database, false);
-    if (sources.database != NULL)
-        gateway_report_add(report, GATEWAY_REPORT_RUNNING, sources.database, host,
-                           (uint32_t)sources.hash, sources.example);
 }

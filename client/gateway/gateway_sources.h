@@ -9,7 +9,7 @@
 #include "client/common/protocol/gateway_report.h"
 #include "client/gateway/gateway_config.h"
 
-/** Add the entry GATEWAY_REPORT_RUNNING, unless the machine `host` has neither sources nor uplinks.
+/** Describe the sources and uplinks of the machine `host` in the report, if it has any.
  * Two machines get the same hash if each can do all the work of the other. */
 void gateway_sources_report(const struct gateway_config *config, const char *host,
                             struct gateway_report *report);

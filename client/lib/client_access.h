@@ -13,8 +13,7 @@
 enum { CLIENT_ACCESS_TOKEN = 31 }; /* Bytes of a token, with its NUL. */
 
 /** Have the site carry out an order. *ret_answer, to be freed with bytes_fini(), is what
- * access_list_put() has written after a list, otherwise empty. MILLRACE_VERSION: the site's
- * upgrade has not ended. */
+ * access_list_put() has written after a list, otherwise empty. */
 enum millrace_code client_access(struct millrace *m, const struct access_order *order,
                                  struct bytes *ret_answer);
 

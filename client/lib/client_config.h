@@ -2,7 +2,7 @@
  * client_config.h - reads and changes the site's documents, for the CLI and the gateway. It is not
  * part of libmillrace's interface.
  *
- * Errors   Those of the meta leader: ERR_DENIED; ERR_VERSION: the site's feature level is too low;
+ * Errors   Those of the meta leader: ERR_DENIED; 
  *          ERR_INVALID, ERR_TOO_LARGE and ERR_LIMIT for a document. After ERR_TIMEOUT, a change may
  *          or may not have been committed, and it is safe to send it again.
  * Thread   The client's.
@@ -22,15 +22,14 @@ MUST_CHECK enum err client_config_read(struct millrace *m, const char *prefix, b
  * frees the listing with config_wire_erase_listing(). */
 MUST_CHECK enum err client_config_uplinks(struct millrace *m, struct config_listing *ret_listing);
 
-/** For a gateway: save the directory of an uplink's center. ERR_INVALID: the leader's release is
- * before 0.11.0. */
+/** For a gateway: save the directory of an uplink's center. */
 MUST_CHECK enum err client_config_center(struct millrace *m, const char *uplink,
                                          const struct bytes *directory);
 
 /** Find out whether a gateway is polling for stored uplinks. */
 MUST_CHECK enum err client_config_has_gateway(struct millrace *m, bool *ret_runs);
 
-/** For a gateway: send CONFIG_REPORT, CONFIG_FLOWS or CONFIG_SAVE_FILES, and append the response
+/** For a gateway: send CONFIG_FLOWS or CONFIG_SAVE_FILES, and append the response
  * to `plan`. */
 MUST_CHECK enum err client_config_report(struct millrace *m, enum config_op op, struct slice report,
                                          struct bytes *plan);
@@ -56,7 +55,7 @@ MUST_CHECK enum err client_config_webhook(struct millrace *m, enum config_op op,
                                           struct bytes *response);
 
 /** Acknowledge a problem of the site, or withdraw that. ERR_NOT_FOUND: the leader does not know it
- * yet; ERR_INVALID: the leader's release is before 0.9.0. */
+ * yet. */
 MUST_CHECK enum err client_config_acknowledge(struct millrace *m, const char *id, bool undo);
 
 #endif

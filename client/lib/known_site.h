@@ -54,7 +54,7 @@ MUST_CHECK enum err known_site_learn(struct known_site *known,
                                      const struct site_directory *offered);
 
 /** Request the directory for a client, and save it. A site that has none is no error. ERR_IO:
- * saving has failed; ERR_UNAVAILABLE: the request has; ERR_VERSION: the node is too old for it. */
+ * saving has failed; ERR_UNAVAILABLE: the request has. */
 MUST_CHECK enum err known_site_update(struct millrace *m);
 
 #endif

@@ -39,7 +39,7 @@ struct session *site_session_of(struct io *io, uint64_t server);
 struct session *site_session_any(struct io *io);
 /** A ready session that can relay requests to a server. `preferred` is kept if it can; it may be
  * NULL. Returns NULL if the direct connection is worth waiting for, if the server is down for the
- * other nodes too, or if no connected node is of LEVEL_RELAY. */
+ * other nodes too, or if no connected node is ready. */
 struct session *site_relay(struct io *io, uint64_t server, struct session *preferred);
 /** Reconnect to the seeds, since the nodes that are connected do not help. */
 void site_open_seeds(struct io *io);

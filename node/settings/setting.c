@@ -157,8 +157,7 @@ const struct setting settings[] = {
      "the cores that the affinity mask and the cgroup's CPU quota allow, with 256MiB and 256 open "
      "files for each if they exceed cluster.shards plus one",
      "Number of worker threads, which serve connections. Some of them also run the Raft groups: "
-     "one for every four shards, or with sixteen or more workers, up to a quarter of them. With "
-     "eight or more workers, those serve no clients."},
+     "one for every four shards. With eight or more workers, those serve no clients."},
     {"pool_threads", SETTING_COUNT, AT(pool_threads), 1, 64, "",
      "half of workers as far as memory.limit allows, at least 1",
      "Number of threads for seals and other long jobs. Twice as many run large queries."},

@@ -19,7 +19,7 @@ struct gate_audit_grant {
 void gate_audit_grant(struct gate_audit_grant grant);
 
 /** A database that users created under the trail's storage name with an earlier release, or NULL.
- * It stays an ordinary database, and keeps the site below LEVEL_AUDIT. The name borrows from `map`.
+ * The site does not serve until it is dropped (old_level.h). The name borrows from `map`.
  * Any thread that owns `map`. */
 const char *gate_audit_conflict(const struct schema_map *map, uint32_t level);
 

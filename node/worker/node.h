@@ -19,6 +19,7 @@
 #include "node/worker/allowance.h"
 #include "node/worker/descriptors.h"
 #include "node/worker/founding.h"
+#include "node/worker/old_level.h"
 #include "node/worker/outflow.h"
 #include "replication/log/log_writer.h"
 #include "replication/raft/disk_health.h"
@@ -135,6 +136,7 @@ struct node {
 
     /* The level of the site, as this node has saved it (node/cluster/meta/meta_level.c). */
     _Atomic uint32_t level;
+    struct old_level old_level;
     struct founding founding;
     struct site_time time;
     /* The most shards that any node has or is to get; 0: all of them. Worker 0 writes it. */
@@ -177,7 +179,8 @@ struct node {
 static inline bool node_leaves(const struct node *node)
 {
     return atomic_load_explicit(&node->draining, memory_order_relaxed) ||
-           atomic_load_explicit(&node->stopping, memory_order_relaxed);
+           atomic_load_explicit(&node->stopping, memory_order_relaxed) ||
+           atomic_load_explicit(&node->old_level.is_refused, memory_order_relaxed);
 }
 
 /** The level that the whole site speaks: what came with a higher one is not to be written or sent
@@ -242,20 +245,14 @@ static inline bool node_is_arbiter_of(const struct node *node, uint32_t group)
 enum {
     NODE_SHARDS_PER_OWNER = 4,
     NODE_WORKERS_DEDICATED = 8, /* From this many workers on, owners take no clients. */
-    NODE_WORKERS_SPREAD = 16, /* From this many on, one in NODE_WORKERS_PER_OWNER may own groups. */
-    NODE_WORKERS_PER_OWNER = 4,
 };
 
 /** The number of workers that own groups, which are the first ones. The groups of one worker share
- * their writes to the log and to each peer, so they are spread only where one thread would limit
- * many others. */
+ * their writes to the log and to each peer, so more workers do not spread them further. */
 static inline uint32_t node_owners(const struct node *node)
 {
     uint32_t wanted = node->shards > 0 ? (node->shards - 1) / NODE_SHARDS_PER_OWNER + 1 : 1;
 
-    if (node->worker_count >= NODE_WORKERS_SPREAD)
-        wanted =
-            max_u32(wanted, min_u32(node->shards, node->worker_count / NODE_WORKERS_PER_OWNER));
     return min_u32(wanted, node->worker_count);
 }
 

@@ -56,8 +56,7 @@ static inline uint64_t float_to_bits(double value)
 enum {
     KEY_SIZE_MAX = 16 * 1024, /* Bytes of a series key. */
     NAME_SIZE_MAX = 1024,     /* Bytes of a database, table, tag or field name. */
-    /* Bytes of a tag value, which also has to fit into its key. Below feature level 5 the limit is
-     * NAME_SIZE_MAX: level_check_tags(). */
+    /* Bytes of a tag value, which also has to fit into its key. */
     TAG_VALUE_SIZE_MAX = KEY_SIZE_MAX,
     TAG_COUNT_MAX = 64,
     FIELD_COUNT_MAX = 1024, /* Fields of one table in one block. */

@@ -16,7 +16,7 @@
  *                after a gap (ERR_SEQUENCE). Entries of producer 0 are always applied.
  * TAG            From level 6 on, the node that receives a block from a client with a bound tag
  *                writes the tag's hash here. The leader admits only series that have this tag.
- * IN TRANSIT     A block on its way to a node of level 13 may have flags and a deadline
+ * IN TRANSIT     A block on its way to its leader may have flags and a deadline
  *                (client/common/protocol/write_deadline.h). The leader clears them before it
  *                proposes the block, so they are zeros in every log.
  */

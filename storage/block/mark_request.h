@@ -18,13 +18,12 @@
  *           (0: it must not exist), or if that is MARK_VERSION_ANY. Otherwise the response has
  *           `conflict`, and the current mark if there is one. A MARK_SET that would change nothing
  *           succeeds without a log write, whatever its version, so a retry is safe.
- * LEVEL 7   A response about an uplink has removals and `wants_pruning` only if the request
- *           `knows_removals`. A MARK_SET without that keeps `wants_pruning`. If it advances the
+ * OLD LOGS  A logged MARK_SET without `knows_removals` keeps `wants_pruning`. If it advances the
  *           mark, rows were sent ahead of the removals, so those are moved to `overflow`.
- * ROLLUPS   From level 7 on, a MARK_ROLLUP is listed with an `expires_ms` of 0 while the shard
+ * ROLLUPS   A MARK_ROLLUP is listed with an `expires_ms` of 0 while the shard
  *           waits for a round. A MARK_REPORT for it announces a drop, and gets ERR_BUSY until all
  *           windows are computed.
- * ERRORS    ERR_VERSION: the site is below LEVEL_MARKS; ERR_LIMIT: too many marks; ERR_NOT_FOUND:
+ * ERRORS     ERR_LIMIT: too many marks; ERR_NOT_FOUND:
  *           the database was dropped; ERR_INVALID: also for an index that the log has not reached;
  *           ERR_DENIED: all need the reader role for the database, and enum mark_kind names more;
  *           or the mark belongs to another client.
@@ -94,7 +93,7 @@ struct mark_request {
      * members, so that a client cannot forge them. */
     struct slice client; /* Empty: the client has no name. */
     bool is_admin;
-    /* Both the client and the site are at level 7. That node overwrites this too. */
+    /* That node sets this too. Older entries in a log lack it. */
     bool knows_removals;
 };
 
@@ -112,7 +111,7 @@ struct mark_response {
      * rows. */
     int64_t cutoff_ns;
     bool conflict;
-    bool knows_removals; /* As in the request. Only then may a MARK_SET have `wants_pruning`. */
+    bool knows_removals; /* It is always set. */
     struct reader items; /* For mark_request_next(). */
 };
 

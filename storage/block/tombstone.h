@@ -32,9 +32,7 @@
 enum {
     TOMBSTONE_CONDITIONS_MAX = 32,
     TOMBSTONE_SIZE_MAX = 128 * 1024, /* Bytes: enough for the conditions on any one series. */
-    /** A shard with this many refuses deletes until some are gone. */
-    TOMBSTONES_MAX = 256,
-    /* From level 4 on it lets them wait instead, at this number or these bytes. */
+    /* A shard lets further deletes wait at this number or these bytes. */
     TOMBSTONES_WAIT_COUNT = 1024,
     TOMBSTONES_WAIT_SIZE = 1024 * 1024,
 };

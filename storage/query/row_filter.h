@@ -58,14 +58,13 @@ enum row_filter_op {
     ROW_FILTER_BIT_AND = 23,
     ROW_FILTER_BIT_OR = 24,
     ROW_FILTER_BIT_XOR = 25,
-    /* This pushes the row's timestamp in ns, as an integer. Nodes support it from level 5 on. */
+    /* This pushes the row's timestamp in ns, as an integer.  */
     ROW_FILTER_TIME = 26,
     ROW_FILTER_OP_END
 };
 
 enum {
     ROW_FILTER_SIZE_MAX = 2 << 20,
-    ROW_FILTER_LEVEL_4_SIZE_MAX = 128 * 1024, /* The limit of nodes before level 5. */
     ROW_FILTER_STEPS_MAX = 8192,
     ROW_FILTER_DEPTH_MAX = 128, /* Values on the stack. */
     ROW_FILTER_PATTERNS_MAX = 64,

@@ -1,18 +1,10 @@
-/* The records of a gateway. Those that are accepted survive a round trip, and can be translated. */
+/* The records of a gateway. Those that are accepted survive a round trip. */
 #include <stddef.h>
 
 #include "client/common/protocol/gateway_flows.h"
 #include "storage/base/check.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
-
-static void check_problem(void *ctx, const struct gateway_problem *problem)
-{
-    (void)ctx;
-    CHECK(gateway_report_is_kind(problem->kind));
-    CHECK(problem->count > 0);
-    CHECK(problem->error.size <= GATEWAY_REPORT_ERROR_MAX);
-}
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
@@ -23,7 +15,6 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     if (gateway_flows_get((struct slice){size > 0 ? (const char *)data : "", size}, &flows) !=
         ERR_OK)
         return 0;
-    gateway_flows_problems(flows.records, size, "host", check_problem, NULL);
     gateway_flows_each(flows.records, size, gateway_flows_add, &list);
     gateway_flows_finish(&list, "host", &records);
     flows.records = bytes_text(&records);

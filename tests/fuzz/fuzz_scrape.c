@@ -66,13 +66,13 @@ static void scrape_all(struct slice rest)
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     struct slice input = {size > 0 ? (const char *)data : "", size};
-    struct gateway_problems problems;
+    struct gateway_report report;
     struct monitoring monitoring;
     struct gateway_plan plan;
 
     scrape_all(input);
-    if (gateway_report_get(input, &problems) == ERR_OK)
-        CHECK(problems.count <= GATEWAY_REPORT_PROBLEMS_MAX);
+    if (gateway_report_get(input, &report) == ERR_OK)
+        CHECK(report.has_sources == (report.database[0] != '\0'));
     if (gateway_report_get_plan(input, &plan) == ERR_OK)
         CHECK(plan.every_ms > 0);
     if (slice_starts_with(input, "database") &&

@@ -14,7 +14,7 @@ from .steps import AS_ROOT, CORES, build, ctest, isolated, provided, pytest, rep
 
 # ---- Checks that need no build ----
 
-SOURCE_CHECKS = ("format", "tidy", "words", "names", "figures", "releases")
+SOURCE_CHECKS = ("format", "tidy", "words", "names", "figures", "releases", "levels")
 STYLE_OF_SOURCES = [Step(f"style-{check}", f"/usr/bin/python3 tests/check_{check}.py . build/none", purposes="style",
                          is_fatal=True) for check in (*SOURCE_CHECKS, "layers")]
 

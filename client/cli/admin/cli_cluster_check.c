@@ -28,29 +28,6 @@ static void give_reason(json_t *reasons, const char *format, ...)
 
 /* ---- Replicas ------------------------------------------------------------------------------ */
 
-/* What the shard's leader knows of the replica on that server. Version 0.1.0 does not know that of
- * itself. */
-static bool leader_sees_all(const json_t *nodes, size_t shard, int64_t server)
-{
-    const json_t *node, *replica;
-    size_t at, i;
-
-    json_array_foreach(nodes, at, node)
-    {
-        const json_t *replicas =
-            json_object_get(json_array_get(json_object_get(node, "shards"), shard), "replicas");
-
-        json_array_foreach(replicas, i, replica)
-        {
-            if (cli_json_integer(replica, "server") == server)
-                return json_is_true(json_object_get(replica, "online")) &&
-                       !json_is_true(json_object_get(replica, "behind_log")) &&
-                       cli_json_integer(replica, "lag") <= LAG_MAX;
-        }
-    }
-    return false;
-}
-
 static bool is_damaged(const json_t *node, size_t shard)
 {
     const json_t *file;
@@ -65,13 +42,9 @@ static bool is_damaged(const json_t *node, size_t shard)
 }
 
 /* Whether the node could serve the shard if others went. */
-static bool is_good(const json_t *nodes, const json_t *node, size_t shard)
+static bool is_good(const json_t *node, size_t shard)
 {
-    const json_t *caught_up = json_object_get(node, "caught_up");
-
-    return !is_damaged(node, shard) &&
-           (caught_up ? json_is_true(caught_up)
-                      : leader_sees_all(nodes, shard, cli_json_integer(node, "server")));
+    return !is_damaged(node, shard) && cli_json_flag(node, "caught_up");
 }
 
 static void check_shard(const json_t *nodes, size_t shard, json_t *reasons)
@@ -83,7 +56,7 @@ static void check_shard(const json_t *nodes, size_t shard, json_t *reasons)
 
     json_array_foreach(nodes, at, node)
     {
-        good += is_good(nodes, node, shard);
+        good += is_good(node, shard);
         if (cli_json_integer(json_array_get(json_object_get(node, "shards"), shard), "leader") != 0)
             led = true;
     }

@@ -1,6 +1,6 @@
 /*
- * cli_json.h - reading the JSON status of a node. A member that is missing, as it may be in the
- * status of an older release, reads as 0, false or the empty string.
+ * cli_json.h - reading the JSON status of a node. A member that is missing reads as 0, false or
+ * the empty string.
  */
 #ifndef CLIENT_CLI_ADMIN_CLI_JSON_H
 #define CLIENT_CLI_ADMIN_CLI_JSON_H

@@ -30,7 +30,7 @@
 
 enum {
     SITE_CA_CROSS_MAX = 3,     /* Clients of all releases accept this many (TLS_DEPTH_MAX). */
-    SITE_CA_CROSS_KEPT = 32,   /* From LEVEL_DIRECTORY on, a record keeps this many. */
+    SITE_CA_CROSS_KEPT = 32,   /* A record keeps this many. */
     SITE_CA_RECORD_MAX = 8192, /* Bytes of a record of format 1, and of each string in any. */
 };
 

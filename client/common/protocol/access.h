@@ -215,11 +215,12 @@ enum access_op {
     ACCESS_DROP = 2,       /* Remove the client and its tokens. */
     ACCESS_ADD_TOKEN = 3,  /* Give it another token, unless it has that one. */
     ACCESS_DROP_TOKEN = 4, /* End its older token. */
-    ACCESS_LIST = 5,       /* List all clients (access_list.h). */
+    ACCESS_RETIRED = 5,    /* It is refused. */
 
     /* From LEVEL_MANY_CLIENTS. */
-    ACCESS_PAGE = 6, /* List a page of the clients after `name`. */
-    ACCESS_FIND = 7, /* List those clients of the batch that exist. */
+    ACCESS_PAGE = 6,
+    /* List a page of the clients after `name` (access_list.h). */ ACCESS_FIND =
+        7, /* List those clients of the batch that exist. */
     /* Give each client of the batch its first token, and create those that are missing. If one has
      * other permissions or only other tokens, nothing changes. Neither does a repeat. */
     ACCESS_ENROLL = 8,
@@ -249,7 +250,7 @@ void access_put_note(const struct access_note *note, struct bytes *batch);
 
 static inline bool access_op_reads(uint8_t op)
 {
-    return op == ACCESS_LIST || op == ACCESS_PAGE || op == ACCESS_FIND || op == ACCESS_DATES;
+    return op == ACCESS_PAGE || op == ACCESS_FIND || op == ACCESS_DATES;
 }
 
 static inline bool access_op_registers(uint8_t op)
@@ -268,11 +269,11 @@ static inline bool access_op_is_dated(uint8_t op)
 }
 
 struct access_order {
-    uint8_t op;             /* enum access_op */
-    struct slice name;      /* Empty for ACCESS_LIST, for the first page, and with a batch. */
-    uint8_t roles;          /* To set or enroll; else 0. */
-    struct slice databases; /* To set or enroll, as in struct access_client; else empty. */
-    struct slice token;     /* For ACCESS_ADD_TOKEN, its hash; else empty. */
+    uint8_t op;                     /* enum access_op */
+    struct slice name;              /* Empty for the first page, and with a batch. */
+    uint8_t roles;                  /* To set or enroll; else 0. */
+    struct slice databases;         /* To set or enroll, as in struct access_client; else empty. */
+    struct slice token;             /* For ACCESS_ADD_TOKEN, its hash; else empty. */
     uint64_t limits[ACCESS_LIMITS]; /* To set or enroll; else 0. */
     struct slice tag;               /* For ACCESS_SET of a writer, "NAME=VALUE" or empty. */
     /* For ACCESS_FIND, 1 to ACCESS_PAGE_MAX names as strings. To enroll, 1 to ACCESS_BATCH_MAX,

@@ -8,8 +8,7 @@
  *    CONFIG_GATEWAY           --> a u8: 1 if a gateway has recently requested that
  *    CONFIG_TEST_*   a name   --> the error of a test alert to that webhook, and its response
  *    CONFIG_DISMISS  a name   --> the number of lost notifications that the webhook has forgotten
- *    CONFIG_REPORT   a report --> for a gateway, the plan for monitoring (gateway_report.h)
- *    CONFIG_FLOWS    records  --> the same (gateway_flows.h)
+ *    CONFIG_FLOWS    records  --> for a gateway, the plan for monitoring (gateway_flows.h)
  *    CONFIG_ACKNOWLEDGE  an ID --> nothing, once that problem of the site is acknowledged
  *    CONFIG_BACKUP   a report --> whether a node's scheduled backup is due (backup_wire.h)
  *    CONFIG_CENTER   a name and a directory --> nothing, once the site has saved it for that uplink
@@ -44,7 +43,7 @@ enum config_op {
     CONFIG_TEST_FIRING = 5,
     CONFIG_TEST_RESOLVED = 6,
     CONFIG_DISMISS = 7,
-    CONFIG_REPORT = 8,
+    CONFIG_RETIRED = 8, /* It is refused. */
     CONFIG_FLOWS = 9,
     CONFIG_ACKNOWLEDGE = 10,
     CONFIG_BACKUP = 11,
@@ -52,12 +51,6 @@ enum config_op {
     CONFIG_SAVE_FILES = 13,
     CONFIG_GET_FILES = 14,
 };
-
-/** Whether a gateway tells the site of itself with this operation. */
-static inline bool config_wire_is_report(unsigned op)
-{
-    return op == CONFIG_REPORT || op == CONFIG_FLOWS;
-}
 
 enum { CONFIG_GATEWAY_SEEN_MS = 5000 }; /* A gateway counts as running for this long. */
 

@@ -122,7 +122,7 @@ enum frame_type {
     FRAME_RULES_OK = 119, /* that state as JSON */
 
     FRAME_REGISTRY = 128,    /* to read or change what a site knows of uplinks (registry_wire.h) */
-    FRAME_REGISTRY_OK = 129, /* depends on the request; empty below level 7 */
+    FRAME_REGISTRY_OK = 129, /* depends on the request */
 
     FRAME_MARK = 100,    /* to read or change the marks of one shard (mark_request.h) */
     FRAME_MARK_OK = 101, /* those marks */

@@ -1,13 +1,12 @@
 #include "client/common/protocol/gateway_report.h"
 
+#include <stdio.h>
+
 #include "storage/base/types.h"
 
 enum { LABEL_MAX = 255 };
 
-static void put_text(struct bytes *out, const char *text, size_t max)
-{
-    bytes_put_string(out, text, strnlen(text, max));
-}
+#define SOURCES_KIND "running" /* The word that precedes the description of the sources. */
 
 static struct slice get_text(struct reader *reader, size_t min, size_t max)
 {
@@ -17,41 +16,40 @@ static struct slice get_text(struct reader *reader, size_t min, size_t max)
     return text;
 }
 
-struct gateway_report gateway_report_begin(uint64_t process)
+/* `ret_text` has space for `max` bytes and a NUL. */
+static void copy_text(struct reader *reader, size_t min, size_t max, char *ret_text)
 {
-    struct gateway_report report = {0};
+    struct slice text = get_text(reader, min, max);
 
-    bytes_put_u64(&report.bytes, process);
-    return report;
+    (void)snprintf(ret_text, max + 1, "%.*s", (int)text.size, text.size > 0 ? text.data : "");
 }
 
-void gateway_report_add(struct gateway_report *report, const char *kind, const char *database,
-                        const char *name, uint32_t count, const char *error)
+void gateway_report_put(const struct gateway_report *report, struct bytes *out)
 {
-    if (report->count == GATEWAY_REPORT_PROBLEMS_MAX)
+    bytes_put_u64(out, report->process);
+    if (!report->has_sources)
         return;
-    report->count++;
-    put_text(&report->bytes, kind, GATEWAY_REPORT_KIND_MAX);
-    put_text(&report->bytes, database, NAME_SIZE_MAX);
-    put_text(&report->bytes, name, GATEWAY_REPORT_NAME_MAX);
-    put_text(&report->bytes, error, GATEWAY_REPORT_ERROR_MAX);
-    bytes_put_u32(&report->bytes, count);
+    bytes_put_slice(out, slice_from_text(SOURCES_KIND));
+    bytes_put_slice(out, slice_from_text(report->database));
+    bytes_put_slice(out, slice_from_text(report->host));
+    bytes_put_slice(out, slice_from_text(report->example));
+    bytes_put_u32(out, report->sources);
 }
 
-enum err gateway_report_get(struct slice bytes, struct gateway_problems *ret_problems)
+enum err gateway_report_get(struct slice bytes, struct gateway_report *ret_report)
 {
     struct reader reader = reader_on(bytes.data, bytes.size);
 
-    ret_problems->process = reader_u64(&reader);
-    ret_problems->count = 0;
-    while (reader_left(&reader) > 0 && ret_problems->count < GATEWAY_REPORT_PROBLEMS_MAX) {
-        struct gateway_problem *problem = &ret_problems->all[ret_problems->count++];
+    *ret_report = (struct gateway_report){.process = reader_u64(&reader)};
+    ret_report->has_sources = reader_left(&reader) > 0;
+    if (ret_report->has_sources) {
+        bool is_known = slice_is(reader_slice(&reader, LABEL_MAX), SOURCES_KIND);
 
-        problem->kind = get_text(&reader, 1, GATEWAY_REPORT_KIND_MAX);
-        problem->database = get_text(&reader, 1, NAME_SIZE_MAX);
-        problem->name = get_text(&reader, 0, GATEWAY_REPORT_NAME_MAX);
-        problem->error = get_text(&reader, 0, GATEWAY_REPORT_ERROR_MAX);
-        problem->count = reader_u32(&reader);
+        reader.bad |= !is_known;
+        copy_text(&reader, 1, NAME_SIZE_MAX, ret_report->database);
+        copy_text(&reader, 0, GATEWAY_REPORT_HOST_MAX, ret_report->host);
+        copy_text(&reader, 0, GATEWAY_REPORT_EXAMPLE_MAX, ret_report->example);
+        ret_report->sources = reader_u32(&reader);
     }
     return reader_done(&reader) ? ERR_OK : err_set(ERR_INVALID, "malformed report of a gateway");
 }

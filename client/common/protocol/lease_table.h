@@ -12,8 +12,8 @@
  *             confirmed its leadership since then. So a deposed leader grants nothing, and all that
  *             an earlier leader granted was requested before the next one was elected.
  * RELEASE     A release that a later request of its holder has overtaken is ignored.
- * SCOPES      Leases of one name are separate if their scopes differ. A lease without a scope, as
- *             release 0.6.0 requests it, excludes all of its name. But any writer may request it,
+ * SCOPES      Leases of one name are separate if their scopes differ. A lease without a scope
+ *             excludes all of its name. But any writer may request it,
  *             so it yields: it is not renewed while another holder has or awaits one with a scope.
  * Thread      One at a time. It reads no clock: `now_ns` is the caller's steady clock, read for
  *             this call.

@@ -277,7 +277,7 @@ enum err message_get_lookup(const void *bytes, size_t size, struct message_decla
 
 /* ---- DELETE -------------------------------------------------------------------------------- */
 
-/* In the number of the shard, so that an older node rejects the delete. */
+/* These are bits in the number of the shard. */
 #define DELETE_FENCED  UINT32_C(0x80000000)
 #define DELETE_LOCAL   UINT32_C(0x40000000)
 #define DELETE_REMOVAL UINT32_C(0x20000000)

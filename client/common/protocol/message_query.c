@@ -370,7 +370,7 @@ static enum err check_query(const struct query *query)
         return err_set(ERR_INVALID, "query: this list cannot be filtered by tags");
     if (query->about != QUERY_ROWS && (query->last || query->agg != QUERY_RAW))
         return err_set(ERR_INVALID, "query: series, labels and values cannot be aggregated");
-    /* From level 6 on, a page of series tells the tags of some ids. */
+    /* A page of series tells the tags of some ids. */
     if (query->page.on && (query->about != QUERY_SERIES || query->slice.on || query->row_set) &&
         ((!query->changes.on && (query->about != QUERY_ROWS || query->agg != QUERY_RAW)) ||
          query->last || (query->limit > 0 && !query->slice.on)))

@@ -10,7 +10,7 @@
  *     REGISTRY_SHARE      the center   id                       u64 id
  *     REGISTRY_DISMISS    the center   id                       u64 id
  *
- * A site below LEVEL_REGISTRY responds to every request with an empty payload. The layouts are in
+ *  The layouts are in
  * docs/internals/protocol.md.
  *
  * Memory   Decoded structures borrow from the bytes, which are untrusted.

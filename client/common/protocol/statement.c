@@ -36,8 +36,6 @@ void statement_put(const struct statement *statement, struct bytes *out)
     bytes_put_u8(out, statement->may_change);
     bytes_put_string(out, statement->database.data, statement->database.size);
     bytes_put_string(out, statement->text.data, statement->text.size);
-    if (statement->language == STATEMENT_UNTYPED)
-        return;
     bytes_put_u8(out, (uint8_t)statement->language);
     bytes_put_string(out, statement->params.data, statement->params.size);
     bytes_put_u64(out, (uint64_t)statement->start_ns);
@@ -56,27 +54,26 @@ enum err statement_get(const void *bytes, size_t size, struct statement *ret_sta
     struct slice database = get_text(&reader), text = get_text(&reader);
     struct statement got = {database, text, consistency, .may_change = may_change == 1};
 
+    got.language = reader_u8(&reader);
+    got.params = get_text(&reader);
+    got.start_ns = (int64_t)reader_u64(&reader);
+    got.end_ns = (int64_t)reader_u64(&reader);
+    got.step_ns = (int64_t)reader_u64(&reader);
     if (reader_left(&reader) > 0) {
-        got.language = reader_u8(&reader);
-        got.params = get_text(&reader);
-        got.start_ns = (int64_t)reader_u64(&reader);
-        got.end_ns = (int64_t)reader_u64(&reader);
-        got.step_ns = (int64_t)reader_u64(&reader);
-        if (reader_left(&reader) > 0) {
-            got.lookback_ms = reader_u64(&reader);
-            got.streams = reader_left(&reader) > 0;
-            reader.bad |= (got.lookback_ms == 0 && !got.streams) || got.lookback_ms > INT64_MAX;
-        }
-        if (got.streams)
-            got.place = get_text(&reader);
-        reader.bad |= got.streams && got.language != STATEMENT_INFLUXQL;
-        reader.bad |= got.language != STATEMENT_INFLUXQL && got.language != STATEMENT_PROMQL;
+        got.lookback_ms = reader_u64(&reader);
+        got.streams = reader_left(&reader) > 0;
+        reader.bad |= (got.lookback_ms == 0 && !got.streams) || got.lookback_ms > INT64_MAX;
     }
+    if (got.streams)
+        got.place = get_text(&reader);
+    reader.bad |= got.streams && got.language != STATEMENT_INFLUXQL;
+    reader.bad |= got.language != STATEMENT_INFLUXQL && got.language != STATEMENT_PROMQL;
     if (!reader_done(&reader) || consistency > QUERY_ANY || may_change > 1 ||
         database.size > NAME_SIZE_MAX || memchr(database.data, '\0', database.size) ||
         memchr(text.data, '\0', text.size))
-        return err_set(ERR_INVALID,
-                       "INFLUXQL: expected a consistency, 0 or 1, a database and a text");
+        return err_set(
+            ERR_INVALID,
+            "INFLUXQL: expected a consistency, 0 or 1, a database, a text and its language");
     *ret_statement = got;
     return ERR_OK;
 }

@@ -28,7 +28,6 @@
 
 /* These numbers are part of the protocol. */
 enum statement_language {
-    STATEMENT_UNTYPED = 0, /* InfluxQL below LEVEL_TYPED: no members after `may_change`. */
     STATEMENT_INFLUXQL = 1,
     STATEMENT_PROMQL = 2,
 };
@@ -40,9 +39,9 @@ struct statement {
     uint32_t language;
     struct slice params;               /* InfluxQL: JSON, or empty. */
     int64_t start_ns, end_ns, step_ns; /* PromQL. A step of 0 is an instant query. */
-    uint64_t lookback_ms;              /* PromQL, from LEVEL_LOOKBACK. 0: the node's. */
-    bool streams;       /* From LEVEL_SQL: the response may have blocks and places. */
-    struct slice place; /* With `streams`: where to resume, or empty. */
+    uint64_t lookback_ms;              /* PromQL. 0: the node's. */
+    bool streams;                      /* The response may have blocks and places. */
+    struct slice place;                /* With `streams`: where to resume, or empty. */
 };
 
 enum statement_flags {

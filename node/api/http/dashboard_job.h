@@ -8,8 +8,8 @@
  *              authentication is everybody. The job calls the leader as a privileged client then,
  *              so it never names a document outside DASHBOARD_PREFIX. The leader checks an editor's
  *              change. An editor of only some databases also reads them, as "editable_databases".
- * ERRORS       ERR_SEQUENCE: the dashboard has another version. ERR_VERSION: the site's feature
- *              level is too low. ERR_DENIED, transient errors, and those of config_dashboard.h.
+ * ERRORS       ERR_SEQUENCE: the dashboard has another version. ERR_DENIED, transient errors, and
+ *              those of config_dashboard.h.
  * Thread       One at a time.
  */
 #ifndef NODE_API_HTTP_DASHBOARD_JOB_H

@@ -32,7 +32,7 @@ static inline bool leader_call_is_in_flight(const struct leader_call *call)
     return call->state != LEADER_CALL_IDLE;
 }
 
-/** The first step of a job, after which env->client and env->level are set. */
+/** The first step of a job, after which env->client is set. */
 enum job_next leader_call_identify(struct job_env *env, bool changes);
 
 /** Send a frame, and take over its payload. ERR_NO_MEMORY. */
@@ -41,7 +41,7 @@ MUST_CHECK enum err leader_call_send(struct leader_call *call, struct job_env *e
 
 /** Send a FRAME_CONFIG in the name of the job's client. The leader checks the permission for all
  * but a read, which is always privileged: the job chooses its prefix, and filters the result.
- * ERR_VERSION: the site cannot store documents yet; ERR_NO_MEMORY. */
+ *  ERR_NO_MEMORY. */
 MUST_CHECK enum err leader_call_config(struct leader_call *call, struct job_env *env,
                                        const struct config_request *request,
                                        enum job_next *ret_next);

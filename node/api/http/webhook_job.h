@@ -15,7 +15,7 @@
  *              The URL and the credentials change only together. The job erases its copies.
  * LIMITS       Those of leader_call.h. The leader ends a test within 8 s.
  * ERRORS       ERR_SEQUENCE: the webhook has another version. ERR_DENIED, ERR_INVALID, ERR_LIMIT,
- *              ERR_NOT_FOUND, ERR_VERSION and transient errors.
+ *              ERR_NOT_FOUND and transient errors.
  * Thread       One at a time.
  */
 #ifndef NODE_API_HTTP_WEBHOOK_JOB_H

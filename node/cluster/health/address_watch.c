@@ -46,7 +46,7 @@ struct address_watch {
     pthread_mutex_t lock; /* Guards the rest. No other lock is taken under it. */
     struct own_address own;
     struct address_book book;
-    uint64_t heard_ms; /* When a peer's connection last brought a frame or report; 0: never. */
+    uint64_t heard_ms; /* When a peer's connection last brought its addresses; 0: never. */
 };
 
 static struct address_watch *lock(const struct node *node)
@@ -265,18 +265,6 @@ static void follow_links(struct worker *worker, uint64_t now_ms)
     unlock(watch);
 }
 
-/* A peer of an earlier release sends no addresses, but its reports prove that it connects. */
-static void note_reports(const struct node *node)
-{
-    MEMBERS_EACH (slot, id, &node->members) {
-        uint64_t at_ms = id != node->server ? reports_node(&node->reports, id).at_ms : 0;
-        struct address_watch *watch = lock(node);
-
-        watch->heard_ms = at_ms > watch->heard_ms ? at_ms : watch->heard_ms;
-        unlock(watch);
-    }
-}
-
 static void send_addresses(struct worker *worker)
 {
     struct address_watch *watch = lock(worker->node);
@@ -300,7 +288,6 @@ void address_watch_tick(struct worker *worker, uint64_t now_ms)
         return;
     watch->period_ms = backoff_next(watch->period_ms, FIRST_PERIOD_MS, PERIOD_MS);
     watch->due_ms = now_ms + watch->period_ms;
-    note_reports(worker->node);
     send_addresses(worker);
     if (!watch->is_surveying)
         start_survey(worker);

@@ -3,7 +3,7 @@
  *
  * Worker 0 applies the rules of replication/raft/disk_health.h, publishes the verdict in
  * node->disk_state, and sends it to the peers as FRAME_DISK. A node with an unhealthy disk also
- * declines to lead (peer_reports.h), which peers of every feature level understand.
+ * declines to lead (peer_reports.h).
  *
  * The same frame carries the report of node/cluster/membership/leader_health.h, so that round trips
  * are measured without further messages or wake-ups.

@@ -8,8 +8,7 @@
  *    FRAME_PROBE_OK   u64: site_edit_address() of the sender's own entry in its cluster.nodes;
  *                     in a managed site, then u64: the version of the map that it has applied
  *
- * Errors   A lost frame is replaced by the next, and a malformed one is ignored. The next report of
- *          a node of an older release stands in for its response, without an address.
+ * Errors   A lost frame is replaced by the next, and a malformed one is ignored.
  * Thread   The worker that is passed. Payloads are borrowed.
  */
 #ifndef NODE_CLUSTER_HEALTH_PEER_PROBE_H

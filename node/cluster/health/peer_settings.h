@@ -5,8 +5,7 @@
  * FRAME_SETTINGS is a u32 for each setting. It is sent when a link comes up, and after a change.
  *
  * Errors   It has no response. Values that are missing count as unknown, and extra ones are
- *          ignored. All values of a peer that is disconnected or below LEVEL_SETTINGS are unknown
- *          too.
+ *          ignored. All values of a peer that is disconnected are unknown too.
  * Owner    There is one table for the process.
  * Thread   Any, or the worker that is passed. Each value is valid on its own.
  */

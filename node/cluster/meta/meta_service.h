@@ -28,7 +28,7 @@
 
 struct meta_service {
     uint16_t frame; /* The type of the requests that it serves; 0: none. */
-    /* Serve a request on the leader, at LEVEL_DOCUMENTS or above. The response's payload goes to
+    /* Serve a request on the leader. The response's payload goes to
      * `request->answer`. Return the result of meta_service_commit() or meta_service_confirm(), or
      * an error for the client. Clients retry after ERR_BUSY and ERR_UNAVAILABLE. */
     enum err (*serve)(struct meta_service *service, const struct service_call *call,
@@ -53,8 +53,7 @@ void meta_service_add(struct meta *meta, struct meta_service *service);
 
 /** Propose a change to the applied state. On success, `request` gets its response once the change
  * is applied. It may be NULL for the leader's own changes. ERR_BUSY: another change is in flight;
- * ERR_NOT_LEADER; ERR_VERSION: the feature level is too low; the errors of documents_check() and
- * access_check(). */
+ * ERR_NOT_LEADER; the errors of documents_check() and access_check(). */
 MUST_CHECK enum err meta_service_commit(struct meta *meta, const struct meta_change *change,
                                         struct order_request *request);
 

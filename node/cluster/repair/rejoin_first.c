@@ -28,7 +28,6 @@
 #include <string.h>
 
 #include "client/common/protocol/fetch.h"
-#include "client/common/protocol/level.h"
 #include "node/cluster/health/trust.h"
 #include "node/cluster/repair/rejoin_internal.h"
 #include "node/worker/worker.h"
@@ -150,8 +149,7 @@ static enum verdict wait_for_site(const struct rejoin *rejoin)
     else
         (void)err_set(ERR_UNAVAILABLE,
                       "waiting to join a site: no node in cluster.nodes has sent a site map yet. "
-                      "The site must be running, at feature level %d or above",
-                      (int)LEVEL_SITE_MAP);
+                      "The site must be running");
     return WAIT;
 }
 

@@ -292,10 +292,13 @@ enum { REPLICA_RETRY_READY_MS = 10 };
 /** Whether this node leads, has applied all earlier terms, and is neither transferring leadership
  * nor closing. */
 bool replica_leads(const struct replica *replica);
-/** Whether an entry may be proposed. If not, the response is set to ERR_NOT_LEADER or
+/** Whether this node may respond as the leader. If not, the response is set to ERR_NOT_LEADER or
  * ERR_UNAVAILABLE. */
+bool replica_can_read(const struct replica *replica, struct answer *ret_answer);
+/** The same for proposing an entry, which also requires old_level_check(). */
 bool replica_can_propose(const struct replica *replica, struct answer *ret_answer);
-/** Propose an entry. Takes a reference on success. Errors as group_propose(). */
+/** Propose an entry. Takes a reference on success. Errors as group_propose(), and for a shard as
+ * old_level_check(). */
 MUST_CHECK enum err replica_propose(struct replica *replica, struct buf *entry,
                                     uint64_t *ret_index);
 

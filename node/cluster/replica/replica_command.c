@@ -31,11 +31,11 @@ bool replica_admit_token(struct replica *replica, struct order_request *request)
     struct order_ticket *ticket = &request->ticket;
     struct group_state state;
 
-    if (!ticket->shown) { /* It comes from this node, or from an older release. */
+    if (!ticket->shown) { /* It comes from this node. */
         replica->token_accepted = replica->token_issued;
         return true;
     }
-    if (replica_can_propose(replica, &request->route.answer)) {
+    if (replica_can_read(replica, &request->route.answer)) {
         group_state(replica->group, &state);
         if (ticket->term == state.term && ticket->number > replica->token_accepted &&
             ticket->number <= replica->token_issued) {

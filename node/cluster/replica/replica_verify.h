@@ -8,8 +8,6 @@
  *
  * INVARIANTS  A response means that every file was read after the round began, and that none is
  *             corrupt now. Clocks are not compared: a request says how long ago the round began.
- *             A node of an older release cannot verify on request. It counts as intact unless it
- *             reports a corrupt file.
  * Errors      A lost frame is replaced by the next, and a malformed one is ignored.
  * Thread      The worker that is passed, or that of the replica. Payloads are borrowed.
  */

@@ -1,5 +1,5 @@
 /*
- * erase.h - executes one delete in the whole site, from feature level 4 on.
+ * erase.h - executes one delete in the whole site.
  *
  *     all shards delete --whole tables--> their types are freed --> all shards delete again
  *

@@ -31,7 +31,7 @@ void peer_down(struct worker *worker, uint64_t server);
 /** Encode the error of an answer as the payload of a FRAME_ERROR, for somebody who speaks that
  * level (client/common/protocol/level.h). native_server.c uses it too, for clients. */
 struct answer;
-void peer_encode_answer(const struct answer *answer, uint32_t level, const uint32_t *ids,
-                        uint32_t id_count, struct bytes *out);
+void peer_encode_answer(const struct answer *answer, const uint32_t *ids, uint32_t id_count,
+                        struct bytes *out);
 
 #endif

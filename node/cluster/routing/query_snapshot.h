@@ -10,8 +10,6 @@
  * Shards retain a state under a short lease, which only a long statement renews. A short statement
  * thus sends no extra messages, and one that vanishes leaves nothing behind.
  *
- * A node below LEVEL_SNAPSHOTS reports no index, and serves each query from its current rows.
- *
  * Thread   The worker's.
  */
 #ifndef NODE_CLUSTER_ROUTING_QUERY_SNAPSHOT_H

@@ -48,7 +48,6 @@ uint64_t shard_idle_digest(const struct shard *shard)
         shard->reclaim_ms != 0,
         shard->reclaim_overdue,
         worker->access_current,
-        node_level(worker->node),
         worker->node->options.storage.segment_bytes_max,
         worker->node->options.log.writes_per_day,
     };

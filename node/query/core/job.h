@@ -137,7 +137,7 @@ struct job_action {
 struct job_env {
     /* Set by the task: */
     int64_t now_ns; /* The same for the whole request. */
-    uint32_t shards, replicas, level;
+    uint32_t shards, replicas;
     uint64_t deadline_ns; /* As in struct scan_limits. A step that cannot be split checks it. */
     struct job_memory memory;
     /* The job appends its response. The task accounts for the memory, and removes bytes between

@@ -8,8 +8,6 @@
  * Each shard returns its first items after the previous page. Their union is complete up to the
  * earliest item at which a shard has stopped, so the page ends there.
  *
- * Limits   Pages require LEVEL_SORTED_LISTS. Below it, the responses are whole lists, which merge
- *          to a single page.
  * Memory   A page takes up to about a quarter of what the job has left.
  * Thread   The job's.
  */

@@ -15,7 +15,7 @@
  *         version 2: u64 lost windows | i64 from, i64 to of them
  *         u16 ranges | each: i64 from, i64 to
  *
- * Version 2 is written from LEVEL_ROLLUPS_FIRST on. The shards read its head to find out when they
+ * Only version 2 is written. The shards read its head to find out when they
  * may remove rows (shard_rollups.c).
  *
  * Thread   Any.

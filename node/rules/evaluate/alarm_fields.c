@@ -50,7 +50,7 @@ static bool selects_topic(const struct alarm *alarm)
  * temperature, and the next a door. So value_boolean and `value` stand for each other only within
  * one topic, and so does any other type as a sign of life. */
 void alarm_fields_find(struct alarm_fields *fields, const struct alarm *alarm,
-                       const struct job_table *table, bool has_markers)
+                       const struct job_table *table)
 {
     const struct job_field *own = job_schema_field(table, alarm->field.data);
     bool is_silence = alarm->condition == ALARM_SILENT, has_topic = selects_topic(alarm);
@@ -68,8 +68,7 @@ void alarm_fields_find(struct alarm_fields *fields, const struct alarm *alarm,
         if (other != NULL && other != own && !(is_shared && (is_silence || type == FIELD_BOOL)))
             add(fields, *other);
     }
-    if (own != NULL && own->type != FIELD_FLOAT && marker_is_in_value(own->name) && has_markers &&
-        !is_silence)
+    if (own != NULL && own->type != FIELD_FLOAT && marker_is_in_value(own->name) && !is_silence)
         add(fields, (struct job_field){MARKER_PREFIX "value", FIELD_BOOL});
 }
 

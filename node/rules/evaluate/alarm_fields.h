@@ -31,7 +31,7 @@ struct alarm_fields {
 /** Find the fields in the alarm's table. There may be none. With `has_markers`, the last may be a
  * marker field (marker.h). */
 void alarm_fields_find(struct alarm_fields *fields, const struct alarm *alarm,
-                       const struct job_table *table, bool has_markers);
+                       const struct job_table *table);
 
 /** Append a filter (row_filter.h) for the rows in which one of them has a known value. */
 void alarm_fields_put_filter(const struct alarm_fields *fields, struct bytes *out);

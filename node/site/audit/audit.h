@@ -25,7 +25,7 @@ struct worker;
 /** On worker 0, load the spool and register the part. ERR_NO_MEMORY. */
 MUST_CHECK enum err audit_open(struct worker *worker);
 
-/** Whether the site keeps a trail: it has LEVEL_AUDIT, and requires authentication or once did. */
+/** Whether the site keeps a trail: it requires authentication, or once did. */
 bool audit_is_on(const struct worker *worker);
 
 /** With ERR_OK the caller may act, and must then call audit_end() with `record`, which may be NULL.

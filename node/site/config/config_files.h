@@ -23,7 +23,7 @@
 
 enum { CONFIG_FILES_SIZE_MAX = DOCUMENTS_SIZE_MAX / 2 };
 
-/** Serve CONFIG_SAVE_FILES or CONFIG_GET_FILES. ERR_DENIED, ERR_VERSION, ERR_NOT_FOUND, ERR_LIMIT,
+/** Serve CONFIG_SAVE_FILES or CONFIG_GET_FILES. ERR_DENIED, ERR_NOT_FOUND, ERR_LIMIT,
  * and the errors of meta_service_commit(). */
 MUST_CHECK enum err config_files_serve(struct node *node, struct slice client,
                                        const struct config_request *config,

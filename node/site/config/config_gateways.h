@@ -9,7 +9,6 @@
  * TRUST    A client reports only on the databases that it may write to. Its problems in any other
  *          become a single one, in the leader's own words.
  * ORPHANS  A flow that gateways leave to another machine is a problem if no gateway reports it.
- *          That cannot be known while one of release 0.8.1 runs.
  * LIMITS   The leader keeps 256 reports. In a full table, the client that has the most loses one,
  *          and that is a problem itself.
  * Thread   Worker 0.
@@ -22,7 +21,7 @@
 
 struct worker;
 
-/** Keep a client's CONFIG_REPORT or CONFIG_FLOWS, and replace `out` with its plan. ERR_INVALID. */
+/** Keep a client's CONFIG_FLOWS, and replace `out` with its plan. ERR_INVALID. */
 MUST_CHECK enum err config_gateways_serve(const struct worker *worker, struct slice client,
                                           const struct config_request *request, struct bytes *out);
 
@@ -31,7 +30,7 @@ MUST_CHECK enum err config_gateways_serve(const struct worker *worker, struct sl
 typedef void (*config_gateways_flow_fn)(void *ctx, uint64_t process, const struct flow *flow);
 
 /** On the meta leader, pass each record of each gateway that reports to `take`, with its ages as of
- * now. Several gateways may report the same flow, and one of release 0.8.1 may do so twice. Further
+ * now. Several gateways may report the same flow. Further
  * records of the kind FLOW_GATEWAY tell of running and stopped gateways, denied clients and broken
  * monitoring. Call it once a second on every node, since it also notices a new leader. */
 void config_gateways_flows(const struct worker *worker, config_gateways_flow_fn take, void *ctx);

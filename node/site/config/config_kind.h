@@ -17,7 +17,7 @@ struct node;
 MUST_CHECK enum err config_kind_check_name(struct slice name);
 
 /** Check a body with the parser of its kind. ERR_INVALID, ERR_TOO_LARGE and ERR_LIMIT name the
- * document and the place, and never quote a secret. ERR_VERSION, ERR_NO_MEMORY. */
+ * document and the place, and never quote a secret. ERR_NO_MEMORY. */
 MUST_CHECK enum err config_kind_check(struct node *node, struct slice name, struct slice body);
 
 #endif

@@ -10,8 +10,8 @@ static void forget(struct config_roster *roster, uint32_t at)
     roster->all[at] = roster->all[--roster->count];
 }
 
-void config_roster_note(struct config_roster *roster, uint64_t process,
-                        const struct gateway_problem *running, uint64_t now_ms)
+void config_roster_note(struct config_roster *roster, const struct gateway_report *report,
+                        uint64_t now_ms)
 {
     struct config_roster_entry *entry;
     uint64_t first_ms = now_ms;
@@ -19,25 +19,23 @@ void config_roster_note(struct config_roster *roster, uint64_t process,
     bool has_predecessor = false;
 
     for (uint32_t i = roster->count; i-- > 0;) {
-        if (roster->all[i].process == process) {
+        if (roster->all[i].process == report->process) {
             first_ms = roster->all[i].first_ms;
             has_predecessor = roster->all[i].has_predecessor;
             forget(roster, i);
         }
     }
-    if (running == NULL)
+    if (!report->has_sources)
         return;
     for (uint32_t i = 1; i < roster->count; i++)
         oldest = roster->all[i].last_ms < roster->all[oldest].last_ms ? i : oldest;
     entry = &roster->all[roster->count < CONFIG_ROSTER_MAX ? roster->count++ : oldest];
-    *entry = (struct config_roster_entry){process, first_ms, now_ms, .sources = running->count,
-                                          .has_predecessor = has_predecessor};
-    (void)snprintf(entry->host, sizeof entry->host, "%.*s", (int)running->name.size,
-                   running->name.data);
-    (void)snprintf(entry->database, sizeof entry->database, "%.*s", (int)running->database.size,
-                   running->database.data);
-    (void)snprintf(entry->example, sizeof entry->example, "%.*s", (int)running->error.size,
-                   running->error.data);
+    *entry =
+        (struct config_roster_entry){report->process, first_ms, now_ms, .sources = report->sources,
+                                     .has_predecessor = has_predecessor};
+    memcpy(entry->host, report->host, sizeof entry->host);
+    memcpy(entry->database, report->database, sizeof entry->database);
+    memcpy(entry->example, report->example, sizeof entry->example);
 }
 
 static bool may_follow(const struct config_roster_entry *next,

@@ -32,14 +32,13 @@ struct config_roster {
         uint64_t first_ms, last_ms; /* The times of its first and its latest report. */
         uint32_t sources;           /* A hash of them all. */
         bool has_predecessor;       /* It has replaced a gateway that is forgotten. */
-        char host[GATEWAY_REPORT_NAME_MAX + 1];
-        char database[NAME_SIZE_MAX + 1], example[GATEWAY_REPORT_ERROR_MAX + 1]; /* One source. */
+        char host[GATEWAY_REPORT_HOST_MAX + 1];
+        char database[NAME_SIZE_MAX + 1], example[GATEWAY_REPORT_EXAMPLE_MAX + 1]; /* One source. */
     } all[CONFIG_ROSTER_MAX];
 };
 
-/** Note a report. `running` is its entry GATEWAY_REPORT_RUNNING, or NULL if it has none. */
-void config_roster_note(struct config_roster *roster, uint64_t process,
-                        const struct gateway_problem *running, uint64_t now_ms);
+void config_roster_note(struct config_roster *roster, const struct gateway_report *report,
+                        uint64_t now_ms);
 
 /** Forget the silent gateways that have a successor, or have been silent for too long. */
 void config_roster_sweep(struct config_roster *roster, uint64_t now_ms);

@@ -78,7 +78,7 @@ static enum err check_permission(const struct config_service *service,
 {
     if (call->is_privileged || config->op == CONFIG_UPLINKS || config->op == CONFIG_CENTER ||
         config->op == CONFIG_SAVE_FILES || config->op == CONFIG_GET_FILES ||
-        config_wire_is_report(config->op) ||
+        config->op == CONFIG_FLOWS ||
         (config->op == CONFIG_READ && config->flags == 0 &&
          (config->prefix.size == 0 || may_read(call, config->prefix))))
         return ERR_OK;
@@ -99,7 +99,7 @@ static enum err put_response(struct config_service *service, const struct servic
 
     if (read->op == CONFIG_READ)
         return put_listing(all, call, read, out);
-    if (config_wire_is_report(read->op))
+    if (read->op == CONFIG_FLOWS)
         return config_gateways_serve(service->worker, call->client, read, out);
     if (read->op == CONFIG_GATEWAY) {
         bytes_clear(out);

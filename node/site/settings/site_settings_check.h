@@ -14,7 +14,7 @@
 #include "node/worker/node.h"
 
 /** Validate `settings` or `rules/NAME`; any other document passes. On worker 0. ERR_INVALID,
- * ERR_LIMIT, ERR_NO_MEMORY; ERR_VERSION: a setting needs a higher feature level. */
+ * ERR_LIMIT, ERR_NO_MEMORY. */
 MUST_CHECK enum err site_settings_check(const struct node *node, struct slice name,
                                         struct slice body);
 

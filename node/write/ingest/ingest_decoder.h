@@ -188,7 +188,6 @@ unsigned ingest_field_type(struct ingest_request *request, struct slice table, s
  * Make sure that these fields, whose types the worker does not know, have none in the site either.
  *
  * Errors  ERR_END: the request waits for the meta group, and the row has to be offered again.
- *         ERR_VERSION: the worker has forgotten types, and the site is below LEVEL_TYPE_LOOKUPS.
  *         ERR_NO_MEMORY.
  */
 MUST_CHECK enum err ingest_look_up(struct ingest_request *request, struct slice table,

@@ -12,8 +12,6 @@
  *          time is stored every MQTT_RECORD_BUSY_MS while messages arrive, and otherwise daily.
  *          Outages and their ends are stored at once, but a broker that keeps coming and going is
  *          held to the same average.
- * LEVEL    Below LEVEL_BROKERS, an older leader could change the session without its
- *          record. So the record is then only in memory, and ends with the leadership.
  * BYTES    See "Broker sessions" in docs/internals/formats.md.
  * Thread   That of the meta group's worker.
  */

@@ -46,11 +46,16 @@ static struct slice message_from(struct slice body, const char *words)
 static bool sounds_temporary(struct slice body, struct slice partial)
 {
     static const char *const limits[] = {"max-series-per-database", "max-values-per-tag"};
+    static const char *const quoting[] = {PARTIAL "field type conflict", PARTIAL "unable to parse",
+                                          PARTIAL "invalid "};
 
     for (size_t i = 0; i < sizeof limits / sizeof *limits; i++)
         if (message_from(body, limits[i]).size > 0)
             return true;
-    return slice_starts_with_any_case(partial, PARTIAL "shard is pending deletion");
+    for (size_t i = 0; i < sizeof quoting / sizeof *quoting; i++)
+        if (slice_starts_with_any_case(partial, quoting[i]))
+            return false;
+    return find(partial, "is pending deletion") != NULL;
 }
 
 /* Read the count after the last " dropped=". An earlier one is part of a quoted name or value. */

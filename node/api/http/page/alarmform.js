@@ -1,6 +1,5 @@
 // alarmform.js - the dialog in which the user sets or changes an alarm.
 
-const ALARMS_LEVEL = 11, DEADBANDS_LEVEL = 12;
 const STATES_READ = 1000, STATES_SHOWN = 24, SERIES_TAGS_MAX = 16, SILENT_DEFAULT_MS = 10 * MINUTE;
 
 const alarmForm = $('alarm-form').elements;
@@ -54,7 +53,7 @@ function readLimit() {
   return draftType() == 'boolean' ? /true/i.test(text) : stateOfText(text);
 }
 
-const hasDeadband = () => /above|below/.test(alarmForm.condition.value) && statusBefore.level >= DEADBANDS_LEVEL;
+const hasDeadband = () => /above|below/.test(alarmForm.condition.value);
 
 function readDeadband() {
   const text = alarmForm.deadband.value.trim(), width = hasDeadband() && text ? parseDecimal(text, 'deadband') : 0;
@@ -219,10 +218,6 @@ async function createAlarm(alarm, taken) {
 // "Add alarm", for the first field of what Explore shows. An alarm has one value of a tag, or all.
 async function offerAlarm({state: {db, policy, range}, choice, selection}) {
   if (!choice) throw Error('An alarm watches one field. Click a field in the tree first.');
-  if (statusBefore.level < ALARMS_LEVEL) {
-    throw Error(`Alarms need feature level ${ALARMS_LEVEL}, but this site is at level ${statusBefore.level}. Upgrade ` +
-      'all nodes, and then run millrace cluster finalize.');
-  }
   const {may_edit: isEditor, alarms} = await readAlarms();
   if (!isEditor) throw Error('Only an editor or an admin can add alarms. Sign in as one.');
   const tags = Object.fromEntries([...choice.tags].filter(([, values]) => values.length == 1)

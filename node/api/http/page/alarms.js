@@ -30,10 +30,8 @@ const showLimits = () => charts.forEach(chart => chart.showMarks());
 
 async function readAlarms(signal) {
   const at = moment();
-  // Behind a load balancer, a node of an older release may respond. Its site cannot have alarms yet.
   const list = await within(DOCUMENT_TIMEOUT_MS, signal,
-    async signal => parseAlarms(await (await get('page/alarms', {}, signal)).text()))
-    .catch(error => error.cause == 404 ? {alarms: []} : Promise.reject(error));
+    async signal => parseAlarms(await (await get('page/alarms', {}, signal)).text()));
   // A slow response must not replace a newer one.
   if (!(alarmList.at?.steady > at.steady)) alarmList = {...list, at};
   showLimits();

@@ -7,11 +7,9 @@
 // `run(q, span, room)` returns the results of InfluxQL, by default over the span of the view. They may have `room`
 // times as many cells as usual.
 
-const MARKERS_LEVEL = 11;
 // A cell of a result in which a marker has ended the value.
 const ENDED = Symbol();
 
-const hasMarkers = () => statusBefore.level >= MARKERS_LEVEL;
 const showsValues = ({field, call}) => field != null && READING_CALL.test(call ?? '');
 const outerOf = q => outerSyntaxOf(syntaxOf(q));
 const hasWindows = q => /\btime\s*\(/i.test(outerOf(q));
@@ -49,7 +47,7 @@ function endWindows(one, selection, fields) {
 // The result of a query with ENDED at its markers, or undefined if that does not apply. A fill heeds markers itself.
 async function runWithMarkers(run, source, q, selection) {
   const isWindows = hasWindows(q), {columns, table} = selection ?? {};
-  if (!columns || !hasMarkers() || !columns.every(role => !!role.call == isWindows) ||
+  if (!columns || !columns.every(role => !!role.call == isWindows) ||
     /\bfill\s*\((?!\s*(none|null)\s*\))/i.test(syntaxOf(q))) return;
   const fields = columns.length ? [...new Set(columns.filter(showsValues).map(role => role.field))]
     : (await fieldsOf(table, source).catch(unlessRefused) ?? [])
@@ -72,7 +70,7 @@ async function runWithMarkers(run, source, q, selection) {
 // Unlike a search for the last marker, this stops at the LIMIT of the clauses.
 async function valueRows(run, pairs, room) {
   const statements = pairs.map(([field, clauses]) =>
-    `SELECT ${quote(field)}::field${hasMarkers() ? `, stale(${quote(field)})` : ''} ${clauses}`);
+    `SELECT ${quote(field)}::field, stale(${quote(field)}) ${clauses}`);
   const results = await run(statements.join('\n;'), undefined, room).catch(unlessRefused);
   if (results?.length != pairs.length || results.some(result => result.isCut)) return;
   // DESC has also reversed the order of the series.
@@ -83,7 +81,7 @@ async function valueRows(run, pairs, room) {
 // The readings of the columns last(x) of a statement without windows, with `messages`. Undefined if it has none.
 async function lastReadings(run, q, selection) {
   const roles = selection?.columns.filter(role => role.call == 'last') ?? [], outer = outerOf(q);
-  if (!roles.length || hasWindows(q) || !hasMarkers()) return;
+  if (!roles.length || hasWindows(q)) return;
   const end = outer.search(/\b(ORDER\s+BY|S?LIMIT|S?OFFSET|fill|tz)\b|;|$/i);
   const clauses = `${q.slice(outer.search(/\bFROM\b/i), end)}\nORDER BY time DESC LIMIT 1 ${selection.tz ?? ''}`;
   const results = await valueRows(run, roles.map(role => [role.field, clauses]));

@@ -41,12 +41,6 @@ MUST_CHECK enum err influxql_call_read(const struct influxql_expr *call,
 
 /** Whether the function of that name is defined for values of a type. */
 bool influxql_call_takes(const char *name, unsigned type);
-/** Whether InfluxDB lacks the input's aggregate. Such functions require LEVEL_SQL. */
-static inline bool influxql_call_is_extension(const struct influxql_input *input)
-{
-    return input->aggregate >= INFLUXQL_AGG_EXACT_SUM &&
-           input->aggregate <= INFLUXQL_AGG_TIME_IN_STATE;
-}
 /** Whether the input is a selector: its results are rows, with their own timestamps and other
  * columns. */
 bool influxql_call_selects(const struct influxql_input *input);

@@ -24,8 +24,7 @@
 
 #include "node/query/influxql/plan/influxql_plan.h"
 
-/** Whether the plan of a subquery is of that kind, a pushdown can save time, and the site's
- * feature level allows it. */
+/** Whether the plan of a subquery is of that kind, and a pushdown can save time. */
 bool influxql_pushdown_applies(const struct influxql_plan *inner);
 
 /** Whether such a plan needs the list of its series. */

@@ -8,7 +8,6 @@
  * tables whose queries would be the same. Shards aggregate a batch in one scan (struct
  * query_tables).
  *
- * Limits   Below LEVEL_MANY_TABLES, no table is dropped and no batch is formed.
  * Thread   The job's.
  */
 #ifndef NODE_QUERY_INFLUXQL_PLAN_INFLUXQL_TABLES_H

@@ -6,7 +6,7 @@
  *                                '--> whole lists, from the index or from counts --> sorted here
  *                                       '--too large--> the first row of each, by row_reader.h
  *
- * Values and series take the second way if they have time bounds, or below LEVEL_SORTED_LISTS.
+ * Values and series take the second way if they have time bounds.
  *
  * The sources are sorted by table name and tag. Sources with equal names, which are the same table
  * in several policies, form a *group*, and each group yields one list. With time bounds, a list has

@@ -6,7 +6,7 @@
  * other. The source looks up the schema at most twice, because each JOB_LOOKUP restarts the clock
  * of limits.query_time.
  *
- * Below LEVEL_RANGES, and for more than QUERY_STEPS_MAX steps, the shards send their samples
+ * For more than QUERY_STEPS_MAX steps, the shards send their samples
  * instead, and the load computes the function series by series. The results are the same. It
  * also turns to the samples if two fields have the same series.
  *

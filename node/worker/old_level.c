@@ -1,0 +1,25 @@
+#include "node/worker/old_level.h"
+
+#include "client/common/protocol/level.h"
+#include "node/worker/node.h"
+#include "storage/base/audit_key.h"
+
+static const char *remedy(const struct old_level *old)
+{
+    if (atomic_load(&old->has_name_conflict))
+        return "the audit trail needs the name of the database " AUDIT_KEY_STORAGE
+               "; save its rows with millrace export, and then run millrace db "
+               "drop " AUDIT_KEY_STORAGE;
+    if (atomic_load(&old->is_refused))
+        return "a node of release 0.14.0 leads, and waits for all others; start all nodes, or "
+               "upgrade them";
+    return "it rises as soon as a majority of its nodes runs this release";
+}
+
+enum err old_level_check(const struct node *node)
+{
+    if (node_level(node) >= LEVEL_OLDEST)
+        return ERR_OK;
+    return err_set(ERR_UNAVAILABLE, "the site is at feature level %u, but serves only from %d on: %s",
+                   node_level(node), (int)LEVEL_OLDEST, remedy(&node->old_level));
+}
