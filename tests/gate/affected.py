@@ -17,11 +17,10 @@ SUBJECTS = {
     "storage/aggregate": "query/influxql* query/integral query/random_queries query/sql_aggregates",
     "storage/base": "concepts/faults operate/descriptors operate/memory operate/probes operate/threads "
                     "start/footprint start/idle start/program",
-    "storage/block": "concepts/types concepts/text write/binary_rows write/many_tables "
-                     "operate/first_release",
+    "storage/block": "concepts/types concepts/text write/binary_rows write/many_tables operate/stored_sites",
     "storage/catalog": "concepts/catalog_size concepts/forgetting concepts/long_tags concepts/names concepts/series "
                        "query/many_series query/patterns",
-    "storage/codec": "concepts/compaction concepts/types concepts/text operate/first_release",
+    "storage/codec": "concepts/compaction concepts/types concepts/text operate/stored_sites",
     "storage/compaction": "concepts/aging concepts/compaction concepts/kill_points concepts/spans "
                           "query/delete_fields",
     "storage/disk": "concepts/faults concepts/kill_points operate/damage operate/disks operate/write_budget",
@@ -30,15 +29,15 @@ SUBJECTS = {
     "storage/range": "query/promql* query/prometheus_api query/rules",
     "storage/scan": "query/influxql* query/integral query/many_series query/marks query/promql query/random_queries "
                     "query/resume query/subscriptions write/export",
-    "storage/segment": "concepts/compaction concepts/spans operate/damage operate/first_release operate/repair "
-                       "query/random_queries",
+    "storage/segment": "concepts/compaction concepts/spans operate/damage operate/repair "
+                       "operate/stored_sites query/random_queries",
     "storage/snapshot": "concepts/snapshots operate/backup* operate/rejoin",
     "storage/split": "operate/split",
     "storage/text": "concepts/text start/duration_options write/import write/mqtt_times write/payload_types",
     "storage/verify": "operate/damage operate/repair operate/tools",
     "replication": "concepts/faults concepts/leaders concepts/sick_hosts concepts/snapshots operate/arbiter "
                    "operate/upgrade",
-    "replication/log": "concepts/faults concepts/kill_points operate/disks operate/first_release operate/repair_log "
+    "replication/log": "concepts/faults concepts/kill_points operate/disks operate/stored_sites operate/repair_log "
                        "operate/write_budget",
     "replication/restart": "concepts/lost_state operate/copies operate/rejoin",
     "client": "start/install start/manual start/other_builds write/messages",
@@ -60,7 +59,8 @@ SUBJECTS = {
     "client/common/net": "operate/certificates operate/managed operate/revocations operate/tls* start/one_address",
     "client/common/payload": "write/coap write/mqtt_lists write/mqtt_times write/mqtt_try write/payload_types "
                              "write/sparkplug",
-    "client/common/protocol": "operate/access operate/first_release operate/upgrade write/binary_rows write/messages",
+    "client/common/protocol": "operate/access operate/first_release operate/oldest_level operate/upgrade "
+                              "write/binary_rows write/messages",
     "client/common/uplink": "operate/uplink operate/uplink_center operate/uplink_stored",
     "client/embedded": "concepts/lost_state_devices write/messages",
     "client/gateway": "operate/gateway* operate/leases operate/outages operate/restored_gateway write/coap "
@@ -88,7 +88,7 @@ SUBJECTS = {
     "node/cluster/membership": "operate/arbiter operate/chaos_members operate/cluster_command operate/joining "
                                "operate/learning operate/moves",
     "node/cluster/meta": "concepts/names concepts/policies concepts/types operate/drop_numbers operate/leases "
-                         "operate/quotas operate/upgrade",
+                         "operate/quotas operate/stored_sites operate/upgrade",
     "node/cluster/repair": "concepts/partial_site operate/damage operate/recovery operate/rejoin operate/repair*",
     "node/cluster/routing": "concepts/leaders query/cancel query/follower_scans query/query_hops write/workers",
     "node/cluster/shard": "concepts/aging concepts/compaction concepts/kill_points concepts/model concepts/retention "
@@ -116,6 +116,7 @@ SUBJECTS = {
     "node/write/mqtt": "clients/crowd write/mqtt_* write/sparkplug",
     "tests/bench": "start/benchmark_page",
     "tests/gate": "gate/*",
+    "tests/golden/sites": "operate/stored_sites",
     "tests/harness": "start/harness",
     "tests/support": "gate/* start/dependencies start/quickstart_build",
 }

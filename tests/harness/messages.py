@@ -21,12 +21,12 @@ def is_catching_up(response):
 
 
 class Device:
-    def __init__(self, node, context=None, token=None):
+    def __init__(self, node, context=None, token=None, agent=b"device level 3"):
         self.socket = socket.create_connection(("127.0.0.1", node.native), timeout=TIMEOUT)
         if context:
             self.socket = context.wrap_socket(self.socket)
         self.file = self.socket.makefile("rb")
-        self.socket.sendall(hello(b"device level 3"))
+        self.socket.sendall(hello(agent))
         assert self.read()[0] == HELLO_OK
         if token:
             assert self.request(AUTH, token.encode()) == STORED

@@ -18,21 +18,29 @@ BASES = range(10000, (EPHEMERAL if EPHEMERAL > 16384 else 32768) - BLOCK, BLOCK)
 guards: dict[int, socket.socket] = {}
 
 
+def try_reserve(base: int, count: int, may_linger: bool = False) -> bool:
+    """Reserve the block at `base`, if it is free. With `may_linger`, closed connections do not count as a use."""
+    guard = socket.socket()
+    with contextlib.suppress(OSError):
+        guard.bind(("127.0.0.1", base + GUARD))
+        for offset in set(range(count)) - {GUARD}:
+            with socket.socket() as probe:
+                probe.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, may_linger)
+                probe.bind(("127.0.0.1", base + offset))
+        guards[base] = guard
+        return True
+    guard.close()
+    return False
+
+
 def reserve_ports(count: int) -> int:
     """Return a base such that the `count` ports from there on, except base + GUARD, are free until release_ports()."""
     # Parallel tests start their search in different places.
     worker = int(os.environ.get("PYTEST_XDIST_WORKER", "gw0")[2:])
     first = worker * len(BASES) // 4 + os.getpid() % (len(BASES) // 4)
     for at in range(len(BASES)):
-        base, guard = BASES[(first + at) % len(BASES)], socket.socket()
-        with contextlib.suppress(OSError):
-            guard.bind(("127.0.0.1", base + GUARD))
-            for offset in set(range(count)) - {GUARD}:
-                with socket.socket() as probe:
-                    probe.bind(("127.0.0.1", base + offset))
-            guards[base] = guard
+        if try_reserve(base := BASES[(first + at) % len(BASES)], count):
             return base
-        guard.close()
     raise RuntimeError("no free ports")
 
 

@@ -41,7 +41,7 @@ def test_two_of_three_nodes_serve_everything_and_the_last_one_catches_up(make_cl
     early[0].write("/write?db=d", "m v=1i 1\nm v=2i 2\nm v=3i 3")
     last_column(early[1], "d", "DELETE FROM m WHERE v < 2")
     assert last_column(early[0], "d", "SELECT first_time(v) FROM m") == [2]
-    must(site.run("config", "set", "rules.interval=5s"))
+    assert "node 2: applied" in early[0].run("config", "set", "rules.interval=5s").stdout
     for node in early:
         restart(node)
 
