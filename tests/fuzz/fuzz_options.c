@@ -7,7 +7,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "client/common/protocol/level.h"
 #include "node/settings/stored_settings.h"
 #include "storage/base/check.h"
 
@@ -35,7 +34,7 @@ static void read_as_stored(struct slice text)
 
     if (own.node.id == 0)
         CHECK(options_parse(&own, "base", base, strlen(base)) == ERR_OK);
-    if (stored_settings_apply(&own, text, LEVEL, &effective, &keys) != ERR_OK)
+    if (stored_settings_apply(&own, text, &effective, &keys) != ERR_OK)
         return;
     CHECK(effective.access.required == ((policy & STORED_ACCESS) != 0));
     CHECK(effective.tls.demand == ((policy & STORED_TLS) != 0));

@@ -22,7 +22,6 @@ static json_t *find(const json_t *status)
     problem_status_add_site(origin.list, status);
     problem_flow_add_uplinks(origin, json_object_get(status, "uplinks"));
     problem_flow_add_dropped(origin, json_object_get(status, "dropped_unread"));
-    problem_flow_add_tasks(origin.list, json_object_get(status, "task_problems"));
     (void)json_array_extend(origin.list, json_object_get(status, "findings"));
     return origin.list;
 }

@@ -59,7 +59,7 @@ static void run(struct job *job)
     static const struct job_table tables[] = {{"default", "a", fields, 2},
                                               {"default", "a.b", fields, 2}};
     static const struct job_schema schema = {.tables = tables, .table_count = 2};
-    struct job_env env = {.shards = 2, .level = 4, .memory = {.limit = 1 << 20}, .schema = &schema};
+    struct job_env env = {.shards = 2, .memory = {.limit = 1 << 20}, .schema = &schema};
     enum job_next next = JOB_MORE;
 
     while (next != JOB_DONE && job->step(job, &env, &next) == ERR_OK)

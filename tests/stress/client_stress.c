@@ -9,7 +9,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "client/common/protocol/level.h"
 #include "client/millrace.h"
 #include "tests/support/fake_site.h"
 #include "tests/support/seed.h"
@@ -81,7 +80,7 @@ int main(int argc, char **argv)
 {
     uint64_t state = seed_of_run("client_stress");
     uint32_t rows = argc > 1 ? (uint32_t)strtoul(argv[1], NULL, 10) : ROWS;
-    struct fake_script script = {.on_write = by_chance, .ctx = &state, .level = LEVEL};
+    struct fake_script script = {.on_write = by_chance, .ctx = &state};
     struct fake_site *site = fake_site_start(3, 4, &script);
     struct fake_counts counts;
     int failed = 0;

@@ -10,6 +10,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
+#include "client/common/protocol/level.h"
 #include "client/common/protocol/message.h"
 #include "storage/base/check.h"
 #include "storage/block/block_reader.h"
@@ -129,21 +130,15 @@ static void reply_database(struct fake_site *site, struct fake_conn *conn, uint6
 
 static void reply_hello(struct fake_site *site, struct fake_conn *conn, uint64_t request)
 {
-    struct message_hello_ok hello = {.version = PROTOCOL_VERSION,
-                                     .cluster = CLUSTER,
-                                     .server = conn->node->server,
-                                     .shards = site->shard_count,
-                                     .frame_max = FRAME_PAYLOAD_MAX,
-                                     .agent =
-                                         slice_from_text(site->recovered ? "fake era=1" : "fake")};
+    struct message_hello_ok hello = {
+        .version = PROTOCOL_VERSION,
+        .cluster = CLUSTER,
+        .server = conn->node->server,
+        .shards = site->shard_count,
+        .frame_max = FRAME_PAYLOAD_MAX,
+        .agent = slice_from_text(site->recovered ? "fake era=1" LEVEL_SAID : "fake" LEVEL_SAID)};
     struct bytes payload = {0};
-    char agent[64];
 
-    if (site->script.level != 0) {
-        (void)snprintf(agent, sizeof agent, "fake site=%u level %u", (unsigned)site->script.level,
-                       (unsigned)site->script.level);
-        hello.agent = slice_from_text(agent);
-    }
     message_put_hello_ok(&hello, &payload);
     reply(conn, FRAME_HELLO_OK, request, &payload);
 }

@@ -55,7 +55,6 @@ struct fake_script {
     enum err (*on_database)(void *ctx, const struct message_database *message,
                             struct bytes *answer);
     void *ctx;
-    uint32_t level; /* The feature level that greetings report; 0: none. */
 };
 
 struct fake_site;

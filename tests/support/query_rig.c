@@ -6,10 +6,10 @@
 #include "client/common/formats/line_protocol.h"
 #include "client/common/meta/rollup_list.h"
 #include "client/common/protocol/frame.h"
-#include "client/common/protocol/level.h"
 #include "node/query/executor/metric_index.h"
 #include "storage/aggregate/aggregate.h"
 #include "storage/base/check.h"
+#include "storage/base/fault.h"
 #include "storage/block/block_builder.h"
 #include "storage/block/keyed_rows.h"
 #include "storage/block/removal.h"
@@ -37,7 +37,7 @@ struct query_rig {
     struct store_rig shards[SHARDS_MAX];
     struct schema_map map;
     struct bytes rollups;
-    uint32_t level;
+    bool records_no_removals;
     struct bytes *place; /* Borrowed, or NULL. */
     bool deletes_locally;
     int64_t now_ns; /* The time of the job that began last. */
@@ -68,7 +68,6 @@ struct query_rig *query_rig_new(uint32_t shards)
 
     CHECK(rig != NULL && shards <= SHARDS_MAX);
     rig->shard_count = shards;
-    rig->level = LEVEL;
     for (uint32_t i = 0; i < shards; i++) {
         store_rig_init(&rig->shards[i]);
         rig->shards[i].options.shard = i;
@@ -97,9 +96,18 @@ void query_rig_stop_at_place(struct query_rig *rig, struct bytes *place)
     rig->place = place;
 }
 
-void query_rig_set_level(struct query_rig *rig, uint32_t level)
+void query_rig_without(const char *rule)
 {
-    rig->level = level;
+    char spec[FAULT_NAME_MAX + sizeof ":broken:1"] = "";
+
+    if (rule != NULL)
+        (void)snprintf(spec, sizeof spec, "%s:broken:1", rule);
+    must(fault_arm(spec));
+}
+
+void query_rig_record_no_removals(struct query_rig *rig)
+{
+    rig->records_no_removals = true;
 }
 
 void query_rig_delete_locally(struct query_rig *rig, bool is_local)
@@ -486,7 +494,7 @@ static void apply_delete(struct store_rig *shard, struct slice tombstone,
 
 static void serve_delete(struct query_rig *rig, struct job_command *command)
 {
-    struct seal_delete deletion = {.on = rig->level >= LEVEL_REMOVALS};
+    struct seal_delete deletion = {.on = !rig->records_no_removals};
     struct tombstone tombstone;
 
     CHECK(command->change == NULL);
@@ -592,7 +600,6 @@ enum err query_rig_run_with(struct query_rig *rig, struct job *job, int64_t now_
     struct job_env env = {.now_ns = now_ns,
                           .shards = rig->shard_count,
                           .replicas = 1,
-                          .level = rig->level,
                           .memory.limit = MEMORY_BYTES,
                           .schema = &view.schema};
     enum job_next next = JOB_MORE;

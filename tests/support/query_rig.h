@@ -23,8 +23,11 @@ void query_rig_free(struct query_rig *rig);
 /** One of its shards, borrowed. */
 struct store_rig *query_rig_shard(struct query_rig *rig, uint32_t shard);
 
-/** Set the site's feature level, which is the highest at first. */
-void query_rig_set_level(struct query_rig *rig, uint32_t level);
+/** Switch off the rule of this fault point, such as "rule.pushdown", in all rigs. The slower way
+ * that remains is the reference for a test. With NULL, all rules apply. */
+void query_rig_without(const char *rule);
+/** From now on, deletes leave only their condition in the marks, as in release 0.6.0. */
+void query_rig_record_no_removals(struct query_rig *rig);
 /** Whether the deletes of jobs are local from now on. */
 void query_rig_delete_locally(struct query_rig *rig, bool is_local);
 

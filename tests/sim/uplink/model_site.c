@@ -1,5 +1,6 @@
 #include <stdlib.h>
 
+#include "client/common/protocol/registry_wire.h"
 #include "client/uplink/uplink_spans.h"
 #include "storage/base/check.h"
 #include "storage/base/fault.h"
@@ -449,5 +450,21 @@ static struct uplink_clock read_clock(struct uplink_source *source)
     return (struct uplink_clock){model.now_ns, (int64_t)model.now_ns};
 }
 
-const struct uplink_source_ops model_site_ops = {
-    .clock = read_clock, .mark = call_mark, .tables = read_tables, .page = read_page};
+/* The site accepts each record and reports none, so the sender keeps its own. identity_main.c
+ * simulates the registry. */
+static enum err call_registry(struct uplink_source *source, const struct registry_request *request,
+                              struct bytes *response)
+{
+    (void)source;
+    registry_wire_put_view(&(struct registry_view){.exists = true,
+                                                   .version = request->op == REGISTRY_SET,
+                                                   .state = request->state},
+                           response);
+    return ERR_OK;
+}
+
+const struct uplink_source_ops model_site_ops = {.clock = read_clock,
+                                                 .mark = call_mark,
+                                                 .tables = read_tables,
+                                                 .page = read_page,
+                                                 .registry = call_registry};

@@ -102,22 +102,6 @@ Test(store_admit, only_live_series_pass_a_command_in_flight_and_a_forgotten_id_n
     cr_assert_eq(try_admit(value_of("old/cpu", 1, false)), ERR_OK);
 }
 
-Test(store_admit, a_leader_keeps_the_series_that_it_had_and_forgets_later_ones)
-{
-    for (unsigned i = 0; i < 100; i++) {
-        add_series("old/cpu");
-        store_keep_ids(rig.store, true);
-    }
-    drop_old();
-    cr_assert(store_rig_forget(&rig));
-    cr_assert_eq(store_rig_seal(&rig), ERR_OK);
-    cr_assert_eq(try_admit(value_of("old/cpu", 0, true)), ERR_OK);
-    cr_assert_eq(try_admit(value_of("old/cpu", 1, true)), ERR_NOT_FOUND);
-    store_keep_ids(rig.store, false);
-    cr_assert(store_rig_forget(&rig));
-    cr_assert_eq(try_admit(value_of("old/cpu", 0, true)), ERR_NOT_FOUND);
-}
-
 static void expect_listed_as_the_catalog_says(uint64_t *seed)
 {
     static struct entries_value values[SERIES_MAX];

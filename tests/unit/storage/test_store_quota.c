@@ -15,7 +15,7 @@ static void set_up(void)
     store_rig_init(&replica);
     replica.options.series_max = SERIES_MAX;
     cr_assert_eq(store_rig_open(&replica), ERR_OK, "%s", err_detail());
-    store_quota_set(replica.store, 50, true);
+    store_quota_set(replica.store, 50);
 }
 
 static void tear_down(void)
@@ -87,13 +87,12 @@ Test(store_quota, only_new_series_of_the_full_group_are_rejected)
     cr_assert_eq(write_id(next_id - 1), ERR_OK);
 }
 
-Test(store_quota, a_quota_that_is_not_enforced_is_reported_and_later_keeps_what_exists)
+Test(store_quota, a_quota_that_is_set_later_keeps_what_exists)
 {
-    store_quota_set(replica.store, 50, false);
+    store_quota_set(replica.store, QUOTA_OFF);
     while (store_series(replica.store) < 150)
         cr_assert_eq(write_id(next_id++), ERR_OK);
-    cr_assert_eq(store_quota_tick(replica.store)->percent, 100);
-    store_quota_set(replica.store, 50, true);
+    store_quota_set(replica.store, 50);
     cr_assert_eq(write_id(next_id), ERR_LIMIT);
     cr_assert_eq(write_id(next_id - 1), ERR_OK);
     cr_assert_eq(write_host("kitchen"), ERR_OK);
@@ -136,7 +135,7 @@ Test(store_quota, a_database_can_use_the_whole_limit_and_still_leaves_space_for_
 
 Test(store_quota, there_is_no_reserve_without_quotas)
 {
-    store_quota_set(replica.store, QUOTA_OFF, true);
+    store_quota_set(replica.store, QUOTA_OFF);
     cr_assert_eq(fill_tables("apps"), SERIES_MAX);
     cr_assert_eq(fill_tables("plant"), 0);
 }

@@ -21,7 +21,7 @@ static sem_t at_rest, goes_on;
 /* The thread uses these only while the test waits in play(). */
 static _Atomic uint64_t boot_ns = NS_PER_S;
 static unsigned requests_left, opens, site_id = 1, client_site_id;
-static bool refuses_open, has_quorum = true, takes_scopes = true, had_scope;
+static bool refuses_open, has_quorum = true;
 static enum lease_op last_op;
 static enum lease_verdict verdict = LEASE_GRANTED;
 static bool has_begun;
@@ -100,12 +100,7 @@ enum err io_call_with(struct io *io, struct call *call, struct bytes *bytes, con
 
     (void)io, (void)what;
     CHECK(lease_wire_get_request(bytes->data, bytes->size, &request) == ERR_OK);
-    if (request.items[0].database.size > 0 && !takes_scopes) {
-        bytes_fini(bytes);
-        return err_set(ERR_INVALID, "an unknown operation");
-    }
     last_op = request.items[0].op;
-    had_scope = request.items[0].database.size > 0;
     take_turn();
     response.count = request.count;
     response.verdicts[0] = (uint8_t)verdict;
@@ -161,17 +156,6 @@ Test(gateway_lease, the_client_stays_while_the_configured_nodes_are_down, .init 
     cr_assert_not(play(20));
     has_quorum = true;
     cr_assert(play(4));
-    stop();
-}
-
-Test(gateway_lease, scopes_are_left_out_only_while_the_site_rejects_them, .init = start)
-{
-    takes_scopes = false;
-    for (int i = 0; i < 25; i++)
-        cr_assert(play(1));
-    cr_assert_not(had_scope);
-    takes_scopes = true;
-    cr_assert(play(12) && had_scope);
     stop();
 }
 
@@ -232,19 +216,6 @@ Test(gateway_lease, only_another_holder_is_logged_as_a_standby, .init = start)
     verdict = LEASE_TAKEN;
     cr_assert(logs(10, "is on standby"));
     cr_assert_not(reports("gets no lease"));
-    stop();
-}
-
-Test(gateway_lease, an_outage_of_an_old_site_is_not_logged_as_a_standby, .init = start)
-{
-    takes_scopes = false;
-    verdict = LEASE_NOT_HELD;
-    cr_assert_not(logs(3, "standby"));
-    has_quorum = false;
-    cr_assert_not(play(10));
-    has_quorum = true;
-    cr_assert_not(logs(3, "standby"));
-    cr_assert(logs(8, "is on standby"));
     stop();
 }
 

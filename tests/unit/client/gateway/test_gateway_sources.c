@@ -3,25 +3,25 @@
 #include <criterion/criterion.h>
 #include <stdio.h>
 
-static char example[GATEWAY_REPORT_ERROR_MAX + 1];
+static char example[GATEWAY_REPORT_EXAMPLE_MAX + 1];
 
 /* Returns the hash of the sources, or 0 if there is no entry. */
 static uint32_t hash_of(const char *text, const char *host)
 {
-    struct gateway_report report = gateway_report_begin(1);
-    struct gateway_problems read;
+    struct gateway_report report = {.process = 1}, read;
+    struct bytes sent = {0};
     struct gateway_config config;
 
     cr_assert_eq(gateway_config_parse(&config, "file", slice_from_text(text)), ERR_OK, "%s",
                  err_detail());
     gateway_sources_report(&config, host, &report);
-    cr_assert_eq(gateway_report_get(bytes_text(&report.bytes), &read), ERR_OK);
-    if (read.count > 0)
-        (void)snprintf(example, sizeof example, "%.*s", (int)read.all[0].error.size,
-                       read.all[0].error.data);
-    bytes_fini(&report.bytes);
+    gateway_report_put(&report, &sent);
+    cr_assert_eq(gateway_report_get(bytes_text(&sent), &read), ERR_OK);
+    cr_assert(read.process == 1 && strcmp(read.host, read.has_sources ? host : "") == 0);
+    (void)snprintf(example, sizeof example, "%s", read.example);
+    bytes_fini(&sent);
     gateway_config_fini(&config);
-    return read.count > 0 ? read.all[0].count : 0;
+    return read.sources;
 }
 
 #define A     "{job: a, targets: ['h:1']}"

@@ -90,22 +90,16 @@ enum millrace_code client_open_known(const struct millrace_options *options,
     played = calloc(1, sizeof *played);
     played->options = *options;
     played->site_id = site_id;
+    cr_assert_eq(names_new(slice_from_text("plant"), 1, &played->client.names), ERR_OK);
     *ret = &played->client;
     return MILLRACE_OK;
 }
 
 enum millrace_code millrace_close(struct millrace *client)
 {
+    names_free(client != NULL ? client->names : NULL);
     free(client != NULL ? played_of(client) : NULL);
     return MILLRACE_OK;
-}
-
-enum err client_series(struct millrace *client, struct slice table, const struct tag *tags,
-                       size_t tag_count, uint32_t *ret_series)
-{
-    (void)client, (void)table, (void)tags, (void)tag_count;
-    *ret_series = 0;
-    return ERR_OK;
 }
 
 bool batch_sender_rejects_each(void)

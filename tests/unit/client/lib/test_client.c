@@ -10,7 +10,6 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "client/common/protocol/level.h"
 #include "client/millrace.h"
 #include "tests/support/fake_site.h"
 
@@ -170,7 +169,7 @@ static enum fake_deed drop_once(void *ctx, uint64_t at, const struct entry_heade
 Test(client, sends_its_own_types_after_a_conflict_and_then_declares_them_again)
 {
     uint16_t flags[4] = {0};
-    struct fake_script script = {.on_write = drop_once, .ctx = flags, .level = LEVEL_CONVERTED};
+    struct fake_script script = {.on_write = drop_once, .ctx = flags};
     struct fake_site *site = fake_site_start(1, 1, &script);
     struct millrace *m = open_with(site, (struct millrace_options){.linger_ms = 60000});
     struct millrace_value row[] = {millrace_int("n", 0), millrace_int("rain", 0)};

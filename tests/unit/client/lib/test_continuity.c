@@ -5,7 +5,6 @@
 
 #include <criterion/criterion.h>
 
-#include "client/common/protocol/level.h"
 #include "client/lib/io.h"
 
 struct session {
@@ -32,12 +31,6 @@ uint64_t session_ready_ns(const struct session *session)
 uint32_t session_site_id(const struct session *session)
 {
     return session->site_id;
-}
-
-uint32_t session_level(const struct session *session)
-{
-    (void)session;
-    return LEVEL_REGISTRY;
 }
 
 void session_close(struct session *session, const char *why)

@@ -1,7 +1,6 @@
 #include <criterion/criterion.h>
 #include <string.h>
 
-#include "client/common/protocol/level.h"
 #include "node/settings/stored_settings.h"
 
 #define BASE "node: {id: 1, data_dir: /d}\ncluster: {id: a, nodes: [{id: 1, host: h}]}\n"
@@ -16,7 +15,7 @@ static void load(const char *text)
 
 static enum err apply(const char *text)
 {
-    return stored_settings_apply(&own, slice_from_text(text), LEVEL, &effective, &keys);
+    return stored_settings_apply(&own, slice_from_text(text), &effective, &keys);
 }
 
 static unsigned policy(const char *text, bool is_managed)
@@ -68,9 +67,6 @@ Test(stored_settings, local_settings_paths_and_passwords_are_refused)
         cr_assert_not_null(strstr(err_detail(), cases[i][1]), "%s", err_detail());
         cr_assert_null(strstr(err_detail(), "hunter2"), "%s", err_detail());
     }
-    cr_assert_eq(stored_settings_apply(&own, slice_from_text("site.name: x"), LEVEL_DOCUMENTS - 1,
-                                       &effective, &keys),
-                 ERR_VERSION);
 }
 
 Test(stored_settings, the_policy_is_read_from_a_document_that_must_be_skipped)
@@ -107,21 +103,18 @@ Test(stored_settings, a_document_accepts_the_values_as_they_are_formatted)
         stored_settings_format(&effective, key, &text);
         bytes_put_text(&text, "\n");
     }
-    cr_assert_eq(stored_settings_apply(&own, bytes_text(&text), LEVEL, &again, &keys), ERR_OK, "%s",
+    cr_assert_eq(stored_settings_apply(&own, bytes_text(&text), &again, &keys), ERR_OK, "%s",
                  err_detail());
     /* Both are copies of `own`, padding included. */
     cr_assert(memcmp((const char *)&again, (const char *)&effective, sizeof again) == 0);
     bytes_fini(&text);
 }
 
-Test(stored_settings, a_schedule_of_backups_needs_its_level_and_an_absolute_path)
+Test(stored_settings, a_schedule_of_backups_needs_an_absolute_path)
 {
     static const char schedule[] = "backup: {every: 24h, keep: 3, to: /mnt/usb}";
 
     load(BASE);
-    cr_assert_eq(
-        stored_settings_apply(&own, slice_from_text(schedule), LEVEL_BACKUPS - 1, &again, &keys),
-        ERR_VERSION);
     cr_assert_eq(apply(schedule), ERR_OK, "%s", err_detail());
     cr_assert_eq(effective.backup.every_ms, 86400000);
     cr_assert_eq(effective.backup.keep, 3);

@@ -92,13 +92,13 @@ Test(worker, queued_mail_leaves_at_the_end_of_the_turn_and_is_not_overtaken)
     cr_assert_eq(rings, 1);
 }
 
-Test(worker, a_larger_node_has_more_owners_and_keeps_clients_away_from_them)
+Test(worker, four_shards_share_an_owner_and_a_large_node_keeps_clients_away_from_it)
 {
     static const struct {
         uint32_t workers, shards, owners, serving;
     } cases[] = {{1, 4, 1, 1},   {7, 4, 1, 7},   {8, 4, 1, 7},     {15, 4, 1, 14},
-                 {16, 4, 4, 12}, {16, 1, 1, 15}, {16, 6, 4, 12},   {64, 4, 4, 60},
-                 {8, 16, 4, 4},  {8, 20, 5, 8},  {16, 64, 16, 16}, {64, 32, 16, 48}};
+                 {16, 4, 1, 15}, {16, 1, 1, 15}, {16, 6, 2, 14},   {64, 4, 1, 63},
+                 {8, 16, 4, 4},  {8, 20, 5, 8},  {16, 64, 16, 16}, {64, 32, 8, 56}};
     static struct node sized;
 
     for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {

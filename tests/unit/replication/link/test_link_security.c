@@ -1,7 +1,6 @@
 #include <criterion/criterion.h>
 #include <string.h>
 
-#include "client/common/protocol/level.h"
 #include "replication/link/link_security.h"
 
 /* The numbers below 12 are all combinations of settings. */
@@ -19,19 +18,18 @@ Test(link_security, only_a_blank_node_with_a_weaker_setting_is_refused)
         char text[LINK_SECURITY_TEXT_MAX];
 
         link_security_print(&node, text);
-        cr_assert(link_security_parse(slice_from_text(text), 7, LEVEL_FIRST, &read));
+        link_security_parse(slice_from_text(text), 7, &read);
         cr_assert_eq(link_security_check(&read, &peer),
                      node.is_blank && is_weaker ? ERR_DENIED : ERR_OK, "%s", text);
     }
 }
 
-Test(link_security, an_older_program_is_trusted_only_while_the_site_can_return_to_it)
+Test(link_security, a_peer_that_reports_no_settings_counts_as_blank_and_open)
 {
-    struct slice agent = slice_from_text("millrace 0.6.0 start=5 begun=1 level 6");
+    struct slice agent = slice_from_text("millrace 0.15.0 start=5 begun=1 level 13");
     struct link_security old, open = numbered(0), closed = numbered(1);
 
-    cr_assert_not(link_security_parse(agent, 4, LEVEL_SETTINGS - 1, &old));
-    cr_assert(link_security_parse(agent, 4, LEVEL_SETTINGS, &old));
+    link_security_parse(agent, 4, &old);
     cr_assert_eq(link_security_check(&old, &open), ERR_OK);
     cr_assert_eq(link_security_check(&old, &closed), ERR_DENIED);
     cr_assert_not_null(strstr(err_detail(), "node 4, set access.required: true"));

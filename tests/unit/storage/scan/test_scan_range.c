@@ -2,7 +2,6 @@
 #include <criterion/criterion.h>
 #include <stdio.h>
 
-#include "client/common/protocol/level.h"
 #include "client/common/protocol/message.h"
 #include "storage/range/range_fold.h"
 #include "storage/range/range_function.h"
@@ -81,7 +80,6 @@ Test(scan_range, results_and_groups_stay_within_limits_that_are_named)
     struct query query = good;
     uint32_t rows = 0;
 
-    cr_assert_eq(level_of_query(&query), LEVEL_RANGES);
     cr_assert_eq(run(&rig, &query, ample, &rows), ERR_OK, "%s", err_detail());
     cr_assert_eq(rows, 100);
     cr_assert_eq(run(&rig, &query, (struct scan_limits){1 << 24, .result_bytes = 1 << 19}, &rows),

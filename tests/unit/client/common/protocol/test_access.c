@@ -182,7 +182,7 @@ Test(access, an_order_that_makes_no_sense_is_refused)
          {NULL, 0},
          {"0123456789abcdef0123456789abcdef", 32},
          .tag = {0}},
-        {ACCESS_LIST, {NULL, 0}, 0, .tag = {0}},
+        {ACCESS_PAGE, {NULL, 0}, 0, .tag = {0}},
     };
     static const struct access_order bad[] = {
         {ACCESS_SET,
@@ -205,7 +205,7 @@ Test(access, an_order_that_makes_no_sense_is_refused)
         {ACCESS_SET, {"a", 1}, ACCESS_ADMIN, {"\1x", 2}, .tag = {0}},
         {ACCESS_DROP, {"a", 1}, ACCESS_READER, .tag = {0}},
         {ACCESS_ADD_TOKEN, {"a", 1}, 0, {NULL, 0}, {"short", 5}, .tag = {0}},
-        {ACCESS_LIST, {"a", 1}, 0, .tag = {0}},
+        {ACCESS_RETIRED, {"a", 1}, 0, .tag = {0}},
     };
     struct access_order back;
     struct bytes bytes = {0};

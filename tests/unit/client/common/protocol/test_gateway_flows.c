@@ -7,7 +7,6 @@ static struct gateway_flows_list list;
 static struct bytes records, payload;
 static struct flow found[GATEWAY_FLOWS_MAX];
 static uint32_t found_count;
-static char problems[4096];
 
 static void free_all(void)
 {
@@ -36,15 +35,6 @@ static void keep(void *ctx, const struct flow *flow)
     found[found_count++] = *flow;
 }
 
-static void describe(void *ctx, const struct gateway_problem *problem)
-{
-    size_t size = strlen(problems);
-
-    (void)ctx;
-    (void)snprintf(problems + size, sizeof problems - size, "%s|%s|%u|%s\n", problem->kind.data,
-                   problem->name.data, problem->count, problem->error.data);
-}
-
 static enum err deliver(uint64_t age_ms)
 {
     struct gateway_flows flows;
@@ -56,11 +46,8 @@ static enum err deliver(uint64_t age_ms)
                       &payload);
     err = gateway_flows_get(bytes_text(&payload), &flows);
     found_count = 0;
-    problems[0] = '\0';
-    if (err == ERR_OK) {
+    if (err == ERR_OK)
         gateway_flows_each(flows.records, age_ms, keep, NULL);
-        gateway_flows_problems(flows.records, age_ms, "host", describe, NULL);
-    }
     return err;
 }
 
@@ -74,31 +61,15 @@ Test(gateway_flows, a_record_arrives_whole_and_ages)
     cr_assert(found_count == 1 && found->kind == FLOW_COAP && found->has_succeeded &&
               found->failing == 3 && found->lost == 5);
     cr_assert_str_eq(found->warning, "warning");
-    cr_assert_str_eq(problems, "gateway|host|1|coap=name: loss\n");
-    cr_assert_eq(deliver(GATEWAY_FLOWS_LOSS_SHOWN_MS), ERR_OK);
-    cr_assert_str_eq(problems, "gateway|host|3|coap=name: cause; remedy\n");
+    cr_assert_not(flow_has_stopped(found));
+    cr_assert_eq(deliver(60000), ERR_OK);
+    cr_assert(flow_has_stopped(found) && found->loss_age_ms == 60001);
 }
 
 Test(gateway_flows, a_client_cannot_report_the_kinds_of_a_node)
 {
-    struct flow flow;
-
     add(FLOW_RULE, "rule", 0, FLOW_FAILING);
     cr_assert_eq(deliver(0), ERR_INVALID);
-    cr_assert_not(
-        gateway_flows_from_problem(&(struct gateway_problem){.kind = {"rule", 4}}, &flow));
-}
-
-Test(gateway_flows, a_problem_of_an_older_gateway_is_shown_as_it_was_sent)
-{
-    struct gateway_problem problem = {{"opcua", 5}, {"plant", 5}, {"press", 5}, {"denied", 6}, 2};
-    struct flow flow;
-
-    cr_assert(gateway_flows_from_problem(&problem, &flow));
-    cr_assert(flow.kind == FLOW_OPCUA && flow_has_stopped(&flow));
-    gateway_flows_add(&list, &flow);
-    cr_assert_eq(deliver(0), ERR_OK);
-    cr_assert_str_eq(problems, "opcua|press|2|denied\n");
 }
 
 Test(gateway_flows, many_failing_parts_do_not_crowd_out_another_flow)
@@ -108,9 +79,8 @@ Test(gateway_flows, many_failing_parts_do_not_crowd_out_another_flow)
     add(FLOW_BUS, "line", 1, FLOW_FAILING);
     cr_assert_eq(deliver(0), ERR_OK);
     cr_assert_eq(found_count, GATEWAY_FLOWS_PARTS_MAX + 2);
-    cr_assert_str_eq(
-        problems,
-        "scrape|job|2000|p1: timeout (and 1999 more)\ngateway|host|1|bus=line: p1: timeout\n");
+    cr_assert_eq(found[GATEWAY_FLOWS_PARTS_MAX].failing, 2000 - GATEWAY_FLOWS_PARTS_MAX);
+    cr_assert_str_eq(found[GATEWAY_FLOWS_PARTS_MAX + 1].name, "line");
 }
 
 Test(gateway_flows, a_full_report_keeps_problems_first_and_says_what_is_missing)
@@ -121,7 +91,7 @@ Test(gateway_flows, a_full_report_keeps_problems_first_and_says_what_is_missing)
         add(FLOW_BUS, "healthy", 0, FLOW_STANDBY);
     add(FLOW_BUS, "dead", 0, FLOW_FAILING);
     cr_assert_eq(deliver(0), ERR_OK);
-    cr_assert_str_eq(problems, "gateway|host|1|bus=dead: timeout\n");
+    cr_assert_str_eq(found->name, "dead");
     cr_assert(found_count == GATEWAY_FLOWS_MAX && last->warning[0] != '\0');
 
     bytes_clear(&records);

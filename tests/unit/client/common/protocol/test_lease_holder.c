@@ -279,10 +279,9 @@ static void run_machine(uint32_t at)
 
     if (machine->holder.id == 0 || once_in(120000))
         lease_holder_init(&machine->holder, ++sim.ids, names, NAMES);
-    /* Upgrades and rollbacks. The first machine stays at a release without scopes. */
+    /* The first machine requests no scopes. */
     for (int i = 0; i < NAMES; i++)
         machine->holder.claims[i].database = slice_from_text(at > 0 ? "plant" : "");
-    machine->holder.is_plain = sim.faulty && machine->holder.is_plain != once_in(20000);
     if (once_in(30000))
         machine->frozen_ms = sim.now_ms + below(6000);
     if (once_in(30000))

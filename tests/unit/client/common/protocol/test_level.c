@@ -1,7 +1,6 @@
 #include <criterion/criterion.h>
 #include <string.h>
 
-#include "client/common/protocol/frame.h"
 #include "client/common/protocol/level.h"
 
 static uint32_t level_in(const char *agent)
@@ -45,14 +44,4 @@ Test(level, is_1_where_none_is_said)
 
     for (size_t i = 0; i < sizeof agents / sizeof *agents; i++)
         cr_assert_eq(level_in(agents[i]), 1, "\"%s\"", agents[i]);
-}
-
-Test(level, brings_frames_that_older_nodes_do_not_answer)
-{
-    cr_assert_eq(level_of_frame(FRAME_DATABASE), 1);
-    cr_assert_eq(level_of_frame(FRAME_FINALIZE), 2);
-    cr_assert_eq(level_of_frame(FRAME_FORGET_OK), 2);
-    cr_assert_eq(level_of_frame(FRAME_USE), 3);
-    cr_assert_eq(level_of_frame(FRAME_ROWS), 12);
-    cr_assert_eq(level_of_frame(FRAME_RESOLVE), 5);
 }

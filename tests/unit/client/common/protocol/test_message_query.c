@@ -1,10 +1,9 @@
 /*
- * What level 4 added to a query: each member comes back, and is sent only if it is used.
+ * The optional members of a query: each one comes back, and is sent only if it is used.
  */
 #include <criterion/criterion.h>
 #include <string.h>
 
-#include "client/common/protocol/level.h"
 #include "client/common/protocol/message.h"
 
 static char long_text[QUERY_PATTERN_MAX + 1], longest_text[QUERY_LONG_PATTERN_MAX + 1];
@@ -17,69 +16,60 @@ static char long_text[QUERY_PATTERN_MAX + 1], longest_text[QUERY_LONG_PATTERN_MA
 
 static const struct {
     enum err err;
-    uint32_t level;
     struct query query;
 } cases[] = {
-    {ERR_OK, 1, {.agg = QUERY_MAX}},
-    {ERR_OK, 4, {.agg = QUERY_MAX, .origin_ns = -7}},
-    {ERR_OK, 4, {.agg = QUERY_MAX, .but = true}},
-    {ERR_OK, 4, {.agg = QUERY_MAX, .times = true}},
-    {ERR_OK, 4, {.skip_nan = true}},
-    {ERR_OK, 4, {.filter = {"\0\1b", 3}}},
-    {ERR_OK, 4, {.about = QUERY_LABELS, .table = ""}},
-    {ERR_OK, 4, {.where = {{"a", "b", QUERY_FINDS}}, .where_count = 1}},
-    {ERR_OK, 4, {.where = {{"a", long_text, QUERY_MATCHES}}, .where_count = 1}},
-    {ERR_OK, 5, {.where = {{"a", longest_text, QUERY_MATCHES}}, .where_count = 1}},
-    {ERR_INVALID, 4, {.but = true}},
-    {ERR_INVALID, 4, {.agg = QUERY_MEAN, .times = true}},
-    {ERR_INVALID, 4, {.last = true, .skip_nan = true}},
-    {ERR_INVALID, 4, {.filter = {"\0\1", 2}}},
-    {ERR_INVALID, 4, {.filter = {"\0\1b", 3}, .about = QUERY_SERIES}},
-    {ERR_INVALID, 4, {.table = ""}},
+    {ERR_OK, {.agg = QUERY_MAX}},
+    {ERR_OK, {.agg = QUERY_MAX, .origin_ns = -7}},
+    {ERR_OK, {.agg = QUERY_MAX, .but = true}},
+    {ERR_OK, {.agg = QUERY_MAX, .times = true}},
+    {ERR_OK, {.skip_nan = true}},
+    {ERR_OK, {.filter = {"\0\1b", 3}}},
+    {ERR_OK, {.about = QUERY_LABELS, .table = ""}},
+    {ERR_OK, {.where = {{"a", "b", QUERY_FINDS}}, .where_count = 1}},
+    {ERR_OK, {.where = {{"a", long_text, QUERY_MATCHES}}, .where_count = 1}},
+    {ERR_OK, {.where = {{"a", longest_text, QUERY_MATCHES}}, .where_count = 1}},
+    {ERR_INVALID, {.but = true}},
+    {ERR_INVALID, {.agg = QUERY_MEAN, .times = true}},
+    {ERR_INVALID, {.last = true, .skip_nan = true}},
+    {ERR_INVALID, {.filter = {"\0\1", 2}}},
+    {ERR_INVALID, {.filter = {"\0\1b", 3}, .about = QUERY_SERIES}},
+    {ERR_INVALID, {.table = ""}},
     {ERR_OK,
-     7,
      {.fields = {"a", "b"},
       .field_count = 2,
       .range = {.on = true, .name = "m", .steps = 1, .more_names = {"n", 2}}}},
     {ERR_INVALID,
-     7,
      {.fields = {"a"},
       .field_count = 1,
       .range = {.on = true, .name = "m", .steps = 1, .more_names = {"n", 2}}}},
     {ERR_OK,
-     7,
      {.fields = {"a"},
       .field_count = 1,
       .range = {.on = true, .list = QUERY_SERIES, .name = "m", .steps = 1}}},
-    {ERR_OK, 7, {.where = {{"a", "61-6200", QUERY_BETWEEN}}, .where_count = 1}},
-    {ERR_INVALID, 7, {.where = {{"a", "61-6", QUERY_BETWEEN}}, .where_count = 1}},
-    {ERR_INVALID, 7, {.where = {{"a", "00", QUERY_BETWEEN}}, .where_count = 1}},
-    {ERR_OK, 7, {.about = QUERY_TABLES, .table = "", .where = {{"a", "b", 0}}, .where_count = 1}},
-    {ERR_OK, 7, {.about = QUERY_SERIES, .list = {.on = true, .count = 1, .after = {"a\0b", 3}}}},
-    {ERR_INVALID, 7, {.about = QUERY_SERIES, .list = {.on = true}}},
-    {ERR_INVALID, 7, {.list = {.on = true, .count = 1}}},
-    {ERR_OK, 7, {.agg = QUERY_MAX, .groups_max = 9}},
-    {ERR_OK, 8, {.row_field = true}},
-    {ERR_OK, 11, {.agg = QUERY_SUM, .markers = true}},
-    {ERR_INVALID, 11, {.last = true, .markers = true}},
-    {ERR_OK, 8, {.agg = QUERY_SUM, .groups_max = 9, .row_field = true, .exact_sums = true}},
-    {ERR_INVALID, 8, {.last = true, .row_field = true}},
-    {ERR_INVALID, 8, {.agg = QUERY_MEAN, .exact_sums = true}},
-    {ERR_OK,
-     7,
-     {.agg = QUERY_MAX, .group_by = {"g"}, .group_count = 1, .tables.names = {"t\0u", 4}}},
+    {ERR_OK, {.where = {{"a", "61-6200", QUERY_BETWEEN}}, .where_count = 1}},
+    {ERR_INVALID, {.where = {{"a", "61-6", QUERY_BETWEEN}}, .where_count = 1}},
+    {ERR_INVALID, {.where = {{"a", "00", QUERY_BETWEEN}}, .where_count = 1}},
+    {ERR_OK, {.about = QUERY_TABLES, .table = "", .where = {{"a", "b", 0}}, .where_count = 1}},
+    {ERR_OK, {.about = QUERY_SERIES, .list = {.on = true, .count = 1, .after = {"a\0b", 3}}}},
+    {ERR_INVALID, {.about = QUERY_SERIES, .list = {.on = true}}},
+    {ERR_INVALID, {.list = {.on = true, .count = 1}}},
+    {ERR_OK, {.agg = QUERY_MAX, .groups_max = 9}},
+    {ERR_OK, {.row_field = true}},
+    {ERR_OK, {.agg = QUERY_SUM, .markers = true}},
+    {ERR_INVALID, {.last = true, .markers = true}},
+    {ERR_OK, {.agg = QUERY_SUM, .groups_max = 9, .row_field = true, .exact_sums = true}},
+    {ERR_INVALID, {.last = true, .row_field = true}},
+    {ERR_INVALID, {.agg = QUERY_MEAN, .exact_sums = true}},
+    {ERR_OK, {.agg = QUERY_MAX, .group_by = {"g"}, .group_count = 1, .tables.names = {"t\0u", 4}}},
     {ERR_INVALID,
-     7,
      {.agg = QUERY_MAX, .group_by = {"g"}, .group_count = 1, .tables.names = {"t\0t", 4}}},
     {ERR_INVALID,
-     7,
      {.agg = QUERY_MAX, .group_by = {"g"}, .group_count = 1, .tables.names = {"t\0u", 3}}},
-    {ERR_INVALID, 7, {.agg = QUERY_MAX, .tables.names = {"t", 2}}},
+    {ERR_INVALID, {.agg = QUERY_MAX, .tables.names = {"t", 2}}},
     {ERR_OK,
-     7,
      {.agg = QUERY_MAX, .skip_nan = true, .fields = {"x"}, .field_count = 1, .computed = COMPUTED}},
-    {ERR_INVALID, 7, {.agg = QUERY_MAX, .skip_nan = true, .computed = COMPUTED}},
-    {ERR_INVALID, 7, {.skip_nan = true, .fields = {"x"}, .field_count = 1, .computed = COMPUTED}},
+    {ERR_INVALID, {.agg = QUERY_MAX, .skip_nan = true, .computed = COMPUTED}},
+    {ERR_INVALID, {.skip_nan = true, .fields = {"x"}, .field_count = 1, .computed = COMPUTED}},
 };
 
 Test(message_query, brings_back_what_makes_sense)
@@ -96,8 +86,7 @@ Test(message_query, brings_back_what_makes_sense)
         sent.database = "d";
         sent.table = sent.table != NULL ? sent.table : "t";
         message_put_query(&sent, 0, 0, &bytes);
-        cr_assert_eq(level_of_query(&sent), cases[i].level, "%zu", i);
-        cr_assert_eq(bytes.size == PLAIN_SIZE, cases[i].level == 1, "%zu: %zu", i, bytes.size);
+        cr_assert_eq(bytes.size == PLAIN_SIZE, i == 0, "%zu: %zu", i, bytes.size);
         cr_assert_eq(message_get_query(bytes.data, bytes.size, &back), cases[i].err, "%zu", i);
         bytes_fini(&bytes);
         if (cases[i].err != ERR_OK)

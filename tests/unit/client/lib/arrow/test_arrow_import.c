@@ -52,8 +52,8 @@ enum err client_take_head(struct millrace *m, struct slice *table, struct tag *t
     return ERR_OK;
 }
 
-enum err client_series(struct millrace *m, struct slice table, const struct tag *tags,
-                       size_t tag_count, uint32_t *ret_series)
+enum err names_series(struct names *names, struct slice table, const struct tag *tags,
+                      size_t tag_count, uint32_t *ret_series)
 {
     *ret_series = 5;
     return ERR_OK;

@@ -25,10 +25,10 @@ enum err client_take_head(struct millrace *m, struct slice *table, struct tag *t
     return ERR_OK;
 }
 
-enum err client_series(struct millrace *m, struct slice table, const struct tag *tags,
-                       size_t tag_count, uint32_t *ret_series)
+enum err names_series(struct names *names, struct slice table, const struct tag *tags,
+                      size_t tag_count, uint32_t *ret_series)
 {
-    (void)m, (void)table;
+    (void)names, (void)table;
     for (size_t i = 0; i < tag_count; i++)
         (void)snprintf(series[lookups] + strlen(series[lookups]), 8, "%s=%.*s", tags[i].name.data,
                        (int)tags[i].value.size, tags[i].value.data);

@@ -4,7 +4,6 @@
 #include <criterion/criterion.h>
 #include <stdlib.h>
 
-#include "client/common/protocol/level.h"
 #include "client/lib/arrow/cursor.h"
 #include "client/lib/call.h"
 #include "client/lib/client.h"
@@ -28,7 +27,7 @@ static struct {
     struct call call;
     struct statement statement; /* Without its texts. */
 } sent[CALLS_MAX];
-static uint32_t calls, refreshes, present_level;
+static uint32_t calls;
 
 enum err io_call(struct io *io, struct call *call, uint32_t count)
 {
@@ -59,13 +58,6 @@ enum err io_call(struct io *io, struct call *call, uint32_t count)
     return err == ERR_END ? ERR_OK : err;
 }
 
-enum err status_refresh_level(struct io *io)
-{
-    refreshes++;
-    io->site_level = present_level;
-    return ERR_OK;
-}
-
 uint64_t session_server(const struct session *session)
 {
     (void)session;
@@ -87,17 +79,12 @@ enum millrace_code client_fail(struct millrace *m, enum err err)
 
 /* ---- Tests --------------------------------------------------------------------------------- */
 
-static void set_up(void)
-{
-    fake_io.site_level = LEVEL_TYPED;
-}
-
 static void tear_down(void)
 {
     millrace_cursor_close(cursor);
 }
 
-TestSuite(cursor, .init = set_up, .fini = tear_down);
+TestSuite(cursor, .fini = tear_down);
 
 static enum millrace_code start(const struct part *parts)
 {
@@ -168,7 +155,6 @@ Test(cursor, it_resumes_at_any_node_if_the_last_part_had_a_place)
                                         {.value = 3},
                                         {.err = ERR_UNAVAILABLE}};
 
-    fake_io.site_level = LEVEL_SQL;
     cr_assert_eq(start(parts), MILLRACE_OK);
     cr_assert(sent[0].statement.streams && sent[0].statement.place.size == 0);
     for (uint64_t value = 1; value <= 3; value++)
@@ -198,42 +184,7 @@ Test(cursor, another_query_cancels_it_at_the_node_but_its_rows_stay_readable)
     cr_assert_null(client.cursor);
 }
 
-Test(cursor, an_older_site_gets_only_what_it_supports)
-{
-    static const struct part parts[] = {{.flags = STATEMENT_LAST, .value = 1}};
-    struct millrace_text_options options = {.size = sizeof options, .params = "{}"};
-
-    fake_io.site_level = LEVEL_TYPED - 1;
-    cr_assert_eq(millrace_promql(&client, "up", 0, 0, 0, NULL, &cursor), MILLRACE_VERSION);
-    cr_assert_eq(millrace_influxql(&client, "q", &options, &cursor), MILLRACE_VERSION);
-    cr_assert_eq(calls, 0);
-    cr_assert_eq(start(parts), MILLRACE_OK);
-    cr_assert_eq(sent[0].statement.language, STATEMENT_UNTYPED);
-}
-
-Test(cursor, a_level_that_is_too_low_is_read_again_if_the_node_supports_more)
-{
-    static const struct part parts[] = {{.flags = STATEMENT_LAST, .value = 1}};
-    static const struct {
-        uint32_t node_level, present_level, refreshes;
-        bool is_untyped;
-    } steps[] = {{LEVEL_TYPED - 1, LEVEL_TYPED - 1, 0, true},
-                 {LEVEL, LEVEL_TYPED - 1, 1, true},
-                 {LEVEL, LEVEL_TYPED, 2, false},
-                 {LEVEL, LEVEL_TYPED, 2, false}};
-
-    fake_io.site_level = LEVEL_TYPED - 1;
-    for (size_t i = 0; i < 4; i++) {
-        fake_io.node_level = steps[i].node_level;
-        present_level = steps[i].present_level;
-        millrace_cursor_close(cursor);
-        cr_assert_eq(start(parts), MILLRACE_OK);
-        cr_assert_eq(refreshes, steps[i].refreshes);
-        cr_assert_eq(cursor->is_untyped, steps[i].is_untyped);
-    }
-}
-
-Test(cursor, a_lookback_needs_its_level_and_options_that_are_large_enough)
+Test(cursor, a_lookback_needs_options_that_are_large_enough)
 {
     static const struct part parts[] = {{.flags = STATEMENT_LAST, .value = 1},
                                         {.flags = STATEMENT_LAST, .value = 1},
@@ -242,12 +193,9 @@ Test(cursor, a_lookback_needs_its_level_and_options_that_are_large_enough)
     struct millrace_cursor *other;
 
     cr_assert_eq(start(parts), MILLRACE_OK);
-    fake_io.site_level = LEVEL_LOOKBACK;
     cr_assert_eq(millrace_promql(&client, "up", 0, 0, 0, &options, &other), MILLRACE_OK);
     cr_assert_eq(sent[1].statement.lookback_ms, 60000);
     millrace_cursor_close(other);
-    fake_io.site_level = LEVEL_LOOKBACK - 1;
-    cr_assert_eq(millrace_promql(&client, "up", 0, 0, 0, &options, &other), MILLRACE_VERSION);
     options.size = offsetof(struct millrace_text_options, lookback_ms); /* A program for 0.6.0. */
     cr_assert_eq(millrace_promql(&client, "up", 0, 0, 0, &options, &other), MILLRACE_OK);
     cr_assert_eq(sent[2].statement.lookback_ms, 0);

@@ -3,7 +3,6 @@
 
 #include <criterion/criterion.h>
 
-#include "client/common/protocol/level.h"
 #include "client/lib/client.h"
 #include "client/lib/query.h"
 
@@ -97,17 +96,6 @@ Test(changes_reader, tables_are_sorted_and_summed_up)
     applied_index = 0;
     cr_assert_eq(changes_reader_tables(&m, &range, &tables), ERR_INVALID);
     cr_assert_eq(tables.count, 0);
-}
-
-Test(changes_reader, a_site_that_is_too_old_is_named_as_the_cause)
-{
-    static const struct response invalid = {.err = ERR_INVALID};
-
-    script = &invalid;
-    atomic_store(&io.site_level, LEVEL_CHANGES - 1);
-    cr_assert_eq(changes_reader_tables(&m, &range, &tables), ERR_VERSION);
-    atomic_store(&io.site_level, LEVEL_CHANGES);
-    cr_assert_eq(changes_reader_tables(&m, &range, &tables), ERR_INVALID);
 }
 
 Test(changes_reader, the_rest_of_a_series_is_read_by_itself_and_empty_pages_are_skipped)

@@ -161,13 +161,6 @@ Test(uplink_delete, an_incomplete_removal_is_forwarded_in_part_and_reported)
     cr_assert(center.count == 1 && shared.refused.count == 1);
 }
 
-Test(uplink_delete, an_old_center_keeps_its_rows_and_the_claim)
-{
-    center.err = ERR_VERSION;
-    forward_one(0);
-    cr_assert(target.state.claimed && strstr(shared.refusal, "feature level 7") != NULL);
-}
-
 Test(uplink_delete, an_uplink_that_had_sent_nothing_deletes_nothing)
 {
     shard.unsent_upto = INDEX;

@@ -14,6 +14,7 @@
 #include <unistd.h>
 
 #include "client/common/net/token.h"
+#include "client/common/protocol/level.h"
 #include "client/common/protocol/message.h"
 #include "node/api/ports/native_copy.h"
 #include "node/api/ports/native_internal.h"
@@ -200,10 +201,8 @@ void native_join_serve(struct native_conn *conn, const struct frame_header *head
     native_refuse(conn, header->request, err_set(ERR_INVALID, "no invitations"), 0);
 }
 
-void status_json_for(struct worker *worker, const struct message_topology *old_topology,
-                     const struct access_key *key, struct bytes *out)
+void status_json_for(struct worker *worker, const struct access_key *key, struct bytes *out)
 {
-    (void)old_topology;
     (void)key;
     (void)worker;
     bytes_put(out, "{}", 2);
@@ -222,18 +221,16 @@ uint64_t scrub_ask(struct scrub *scrub)
     return 3;
 }
 
-static uint32_t told_level; /* In which the last error was told. */
-
-void peer_encode_answer(const struct answer *answer, uint32_t level, const uint32_t *ids,
-                        uint32_t id_count, struct bytes *out)
+void peer_encode_answer(const struct answer *answer, const uint32_t *ids, uint32_t id_count,
+                        struct bytes *out)
 {
     (void)ids;
     (void)id_count;
     struct message_error message = {.code = answer->code,
                                     .retry_ms = answer->retry_ms,
+                                    .reason = answer->reason,
                                     .text = {answer->text, strlen(answer->text)}};
 
-    told_level = level;
     message_put_error(&message, out);
 }
 
@@ -375,7 +372,8 @@ static void expect_end(void)
 
 static void say_hello(uint32_t version, uint8_t role)
 {
-    struct message_hello hello = {.version = version, .role = role, .agent = {"test", 4}};
+    struct message_hello hello = {
+        .version = version, .role = role, .agent = slice_from_text("test" LEVEL_SAID)};
     struct bytes bytes = {0};
 
     message_put_hello(&hello, &bytes);
@@ -390,29 +388,30 @@ static void open_greeted(void)
     (void)expect(FRAME_HELLO_OK, 1);
 }
 
-static void expect_level(const char *agent, uint32_t site, uint32_t level)
+static void say_agent(const char *agent)
 {
     struct message_hello hello = {
-        .version = PROTOCOL_VERSION, .role = ROLE_CLIENT, .agent = {agent, strlen(agent)}};
+        .version = PROTOCOL_VERSION, .role = ROLE_CLIENT, .agent = slice_from_text(agent)};
     struct bytes bytes = {0};
 
     message_put_hello(&hello, &bytes);
     ask(FRAME_HELLO, 1, bytes.data, bytes.size);
     bytes_fini(&bytes);
-    (void)expect(FRAME_HELLO_OK, 1);
-    atomic_store(&node.level, site);
-    ask(FRAME_RAFT, 2, NULL, 0);
-    expect_error(2, ERR_INVALID);
-    cr_assert_eq(told_level, level);
 }
 
-Test(native, tells_errors_as_both_the_site_and_the_client_speak)
+Test(native, refuses_older_libraries_but_serves_devices_of_any_level)
 {
+    static const char *const refused[] = {"libmillrace 0.1.0", "libmillrace 0.13.0 level 12",
+                                          "millrace-join level 12"};
+    static const char *const served[] = {"pump", "outbox level 6", "libmillrace 0.14.0 level 13"};
+
     open_port();
-    expect_level("libmillrace 0.1.0", 2, 1);
-    expect_level("libmillrace 0.2.0 level 2", 1, 1);
-    expect_level("libmillrace 0.2.0 level 2", 2, 2);
-    expect_level("libmillrace 0.9.0 level 9", 2, 2);
+    for (size_t i = 0; i < sizeof refused / sizeof *refused; i++) {
+        say_agent(refused[i]);
+        expect_error(1, ERR_VERSION);
+        say_agent(served[i]);
+        (void)expect(FRAME_HELLO_OK, 1);
+    }
     close_port();
 }
 
@@ -788,8 +787,9 @@ Test(native, abandons_the_queries_of_a_client_that_is_gone)
 static void open_as_stranger(void)
 {
     static struct allowance allowances[2];
-    const struct message_hello hello = {
-        .version = PROTOCOL_VERSION, .role = ROLE_CLIENT, .agent = {"test level 2", 12}};
+    const struct message_hello hello = {.version = PROTOCOL_VERSION,
+                                        .role = ROLE_CLIENT,
+                                        .agent = slice_from_text("test" LEVEL_SAID)};
     struct bytes bytes = {0};
 
     for (size_t i = 0; i < 2; i++) {

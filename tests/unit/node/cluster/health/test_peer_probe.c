@@ -47,21 +47,21 @@ Test(peer_probe, only_responses_after_the_start_count)
         node.options.cluster.nodes[i] = (struct options_node){i + 1u, "edge", 1, 2, 10u + i};
     members_init(&node.members, &node.options);
     members_map(&node.members, &map);
-    node.members.list[1].health.level = node.members.list[3].health.level = LEVEL_VERIFY;
-    node.members.list[2].health.level = LEVEL_VERIFY - 1;
+    node.members.list[1].health.level = node.members.list[3].health.level = LEVEL;
+    node.members.list[2].health.level = LEVEL;
 
     peer_probe_receive_request(&worker, 2, &header, NULL);
     peer_probe_receive(&worker, 2, &header, response);
     reports_put_node(&node.reports, &(struct node_report){.id = 3, .at_ms = now_ms++});
     cr_assert_not(peer_probe_all(&worker, &map, now_ms, &facts));
-    cr_assert_eq(probed, 1u << 2, "node 3 is too old for the frame, and node 4 is down");
+    cr_assert_eq(probed, 1u << 2 | 1u << 3, "node 4 is down");
     peer_probe_receive(&worker, 2, &header, response);
     cr_assert_not(peer_probe_all(&worker, &map, now_ms, &facts));
     reports_put_node(&node.reports, &(struct node_report){.id = 3, .at_ms = now_ms});
+    peer_probe_receive(&worker, 3, &header, response);
     cr_assert(peer_probe_all(&worker, &map, now_ms, &facts));
     cr_assert_eq(facts.addresses[0], site_edit_address(&map.nodes[0]));
     cr_assert_eq(facts.addresses[1], facts.addresses[0], "the response was this node's own");
-    cr_assert_eq(facts.addresses[2], 0);
 
     node.members.list[2].health.level = 0;
     cr_assert_not(peer_probe_all(&worker, &map, now_ms, &facts), "it reports, but has no link");

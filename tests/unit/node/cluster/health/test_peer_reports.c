@@ -11,12 +11,12 @@
 #include "node/worker/names_budget.h"
 #include "tests/support/partial_site.h"
 
-enum { HERE = 1, THERE = 2, OLD = 3, NOBODY = 9, PEERS = 2, LIMIT = 256 << 20 };
+enum { HERE = 1, THERE = 2, THIRD = 3, NOBODY = 9, PEERS = 2, LIMIT = 256 << 20, REPORT_SIZE = 28 };
 
 static struct worker worker;
 static struct node node = {
     .server = HERE,
-    .members = {.count = 3, .list = {{.id = HERE}, {.id = THERE}, {.id = OLD}}},
+    .members = {.count = 3, .list = {{.id = HERE}, {.id = THERE}, {.id = THIRD}}},
     .shards = 3,
     .groups = 4,
     .workers = &worker};
@@ -25,7 +25,8 @@ static struct peer_health *const there = &node.members.list[1].health;
 static struct buf *sent;
 static uint16_t sent_type;
 static unsigned frames;
-static uint32_t peer_level = 4;
+static uint32_t peer_level = LEVEL;
+static bool has_third = true; /* That node is connected. */
 static uint64_t now_ms = 100000;
 
 uint64_t worker_now_ms(void)
@@ -42,7 +43,12 @@ void worker_call(struct worker *from, struct worker *to, mail_run run, void *arg
 uint32_t links_level(const struct links *links, uint64_t server)
 {
     (void)links;
-    return server == OLD ? 1 : peer_level;
+    return server == THERE || has_third ? peer_level : 0;
+}
+
+bool links_is_up(const struct links *links, uint64_t server)
+{
+    return links_level(links, server) != 0;
 }
 
 enum err links_frame(struct links *links, uint64_t to, uint16_t type, uint64_t request,
@@ -56,7 +62,7 @@ enum err links_frame(struct links *links, uint64_t to, uint16_t type, uint64_t r
     buf_unref(sent);
     sent = buf_ref(payload);
     sent_type = type;
-    return to == OLD ? ERR_OK : err_set(ERR_BUSY, "the queue is full");
+    return to == THIRD ? ERR_OK : err_set(ERR_BUSY, "the queue is full");
 }
 
 static void set_up(void)
@@ -82,7 +88,8 @@ static uint64_t receive_limit(uint64_t server, uint64_t limit, size_t size)
     struct buf *buf;
 
     bytes_put_u64(&bytes, limit);
-    bytes_put_u8(&bytes, 0);
+    while (bytes.size < size)
+        bytes_put_u8(&bytes, 0);
     bytes.size = size;
     buf = buf_from(&bytes);
     peer_reports_receive_memory(&worker, server, NULL, buf);
@@ -103,23 +110,15 @@ static void expect_sent(const char *path)
     free(golden);
 }
 
-Test(peer_reports, sends_the_golden_memory_report_to_peers_that_support_it)
-{
-    peer_reports_link_up(&worker, OLD);
-    cr_assert_eq(frames, 0);
-    peer_reports_link_up(&worker, THERE);
-    expect_sent(GOLDEN_DIR "/memory_v1.bin");
-}
-
 Test(peer_reports, the_lowest_valid_memory_limit_counts)
 {
-    for (size_t size = 0; size <= 9; size++)
-        cr_assert(size == 8 || receive_limit(THERE, LIMIT / 2, size) == LIMIT);
-    cr_assert_eq(receive_limit(THERE, 1, 8), LIMIT);
-    cr_assert_eq(receive_limit(NOBODY, LIMIT / 2, 8), LIMIT);
-    cr_assert_eq(receive_limit(THERE, LIMIT / 2, 8), LIMIT / 2);
-    cr_assert_eq(receive_limit(OLD, LIMIT, 8), LIMIT / 2);
-    cr_assert_eq(receive_limit(THERE, UINT64_MAX, 8), LIMIT);
+    for (size_t size = 0; size <= REPORT_SIZE + 1; size++)
+        cr_assert(size == REPORT_SIZE || receive_limit(THERE, LIMIT / 2, size) == LIMIT);
+    cr_assert_eq(receive_limit(THERE, 1, REPORT_SIZE), LIMIT);
+    cr_assert_eq(receive_limit(NOBODY, LIMIT / 2, REPORT_SIZE), LIMIT);
+    cr_assert_eq(receive_limit(THERE, LIMIT / 2, REPORT_SIZE), LIMIT / 2);
+    cr_assert_eq(receive_limit(THIRD, LIMIT, REPORT_SIZE), LIMIT / 2);
+    cr_assert_eq(receive_limit(THERE, UINT64_MAX, REPORT_SIZE), LIMIT);
 }
 
 Test(peer_reports, connections_lower_the_budgets_of_the_site_but_not_its_limit)
@@ -127,7 +126,7 @@ Test(peer_reports, connections_lower_the_budgets_of_the_site_but_not_its_limit)
     uint64_t available = budget_available(&node.options, 9000);
 
     cr_assert_lt(available, LIMIT);
-    peer_level = LEVEL_CONNECTION_MEMORY;
+    has_third = false;
     node.connections = 9000;
     peer_reports_tick(&worker, now_ms, false);
     cr_assert_eq(memory_available(), available);
@@ -136,7 +135,7 @@ Test(peer_reports, connections_lower_the_budgets_of_the_site_but_not_its_limit)
     expect_sent(GOLDEN_DIR "/memory_v3.bin");
     peer_reports_receive_memory(&worker, THERE, NULL, sent);
     peer_reports_tick(&worker, now_ms, false);
-    cr_assert_eq(frames, 1, "nothing has changed, and the old node gets none");
+    cr_assert_eq(frames, 1, "nothing has changed, and the third node has no link");
 
     node.connections = 0;
     peer_reports_tick(&worker, now_ms, false);
@@ -153,10 +152,10 @@ Test(peer_reports, an_arbiter_or_a_dead_node_does_not_lower_the_memory_limit)
     partial_site(&node, 3, 7);
     partial_map.nodes[THERE - 1].arbiter = true;
     partial_site_apply(&node);
-    cr_assert_eq(receive_limit(THERE, LIMIT / 4, 8), LIMIT);
-    cr_assert_eq(receive_limit(OLD, LIMIT / 2, 8), LIMIT / 2);
+    cr_assert_eq(receive_limit(THERE, LIMIT / 4, REPORT_SIZE), LIMIT);
+    cr_assert_eq(receive_limit(THIRD, LIMIT / 2, REPORT_SIZE), LIMIT / 2);
     for (int dead = 1; dead >= 0; dead--) {
-        partial_map.nodes[OLD - 1].dead = dead;
+        partial_map.nodes[THIRD - 1].dead = dead;
         partial_site_apply(&node);
         peer_reports_tick(&worker, now_ms, false);
         cr_assert_eq(memory_site_limit(), dead ? LIMIT : LIMIT / 2);
@@ -189,11 +188,9 @@ Test(peer_reports, names_cost_what_they_do_on_the_node_with_the_most_workers)
     const struct field_totals names = {.tables = 1, .fields = 1, .key_bytes = 5, .name_bytes = 1};
     uint64_t with_many;
 
-    peer_level = 5;
     node.worker_count = 8;
     with_many = names_budget_cost(&node, &names);
     peer_reports_link_up(&worker, THERE);
-    expect_sent(GOLDEN_DIR "/memory_v2.bin");
     node.worker_count = 1;
     cr_assert_lt(names_budget_cost(&node, &names), with_many);
     peer_reports_receive_memory(&worker, THERE, NULL, sent);
@@ -217,7 +214,7 @@ static void receive(uint64_t from)
 Test(peer_reports, records_the_level_of_a_peer_while_it_is_connected)
 {
     tick();
-    cr_assert_eq(there->level, 4);
+    cr_assert_eq(there->level, LEVEL);
     peer_level = 0;
     tick();
     cr_assert_eq(there->level, 0);
@@ -261,7 +258,7 @@ Test(peer_reports, a_report_counts_until_it_expires_or_is_replaced)
         cr_assert_eq(peer_health_seal_request(there, group, now_ms + 2000), 0);
     }
     cr_assert(peer_health_is_corrupt(there, 1, now_ms - 1), "another worker's clock may lag");
-    cr_assert_not(peer_health_is_corrupt(members_health(&node.members, OLD), 1, now_ms));
+    cr_assert_not(peer_health_is_corrupt(members_health(&node.members, THIRD), 1, now_ms));
     own->corrupt[1] = own->corrupt[3] = false;
     own->seal_request[0] = own->seal_request[3] = 0;
     tick();

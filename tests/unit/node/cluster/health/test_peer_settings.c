@@ -39,7 +39,7 @@ Test(peer_settings, only_what_a_connected_peer_has_reported_is_compared)
     node.options.access.required = true;
     node.options.prometheus.histogram_ranges[0] = 'a';
     peer_settings_set_own(&node.options);
-    node.members.list[1].health.level = LEVEL_SETTINGS;
+    node.members.list[1].health.level = LEVEL;
     cr_assert_eq(outlier(SHARED_ACCESS), 0);
 
     peer_settings_receive(&worker, THERE, NULL, sent);
@@ -49,7 +49,7 @@ Test(peer_settings, only_what_a_connected_peer_has_reported_is_compared)
     peer_settings_receive(&worker, THERE, NULL, sent);
     cr_assert(outlier(SHARED_ACCESS) == THERE && outlier(SHARED_SETTINGS - 1) == 0);
 
-    node.members.list[1].health.level = LEVEL_SETTINGS - 1;
-    cr_assert_eq(outlier(SHARED_ACCESS), 0, "it was rolled back");
+    node.members.list[1].health.level = 0;
+    cr_assert_eq(outlier(SHARED_ACCESS), 0, "it has no link");
     buf_unref(sent);
 }

@@ -4,6 +4,7 @@
  */
 #include <criterion/criterion.h>
 
+#include "client/common/protocol/level.h"
 #include "node/cluster/health/remote_cutoffs.h"
 #include "node/cluster/health/site_reports.h"
 #include "node/cluster/health/trust.h"
@@ -46,9 +47,15 @@ bool trust_has(const struct node *of, uint64_t server)
 
 uint32_t links_level(const struct links *links, uint64_t server)
 {
+    (void)links, (void)server;
+    return LEVEL;
+}
+
+bool links_is_up(const struct links *links, uint64_t server)
+{
     (void)links;
     (void)server;
-    return 6;
+    return true;
 }
 
 enum err links_frame(struct links *links, uint64_t to, uint16_t type, uint64_t request,

@@ -16,6 +16,7 @@
 #include "node/cluster/health/address_watch.h"
 #include "node/cluster/health/trust.h"
 #include "node/cluster/meta/meta_internal.h"
+#include "node/cluster/routing/router.h"
 
 #define HOUR_NS UINT64_C(3600000000000)
 
@@ -74,12 +75,32 @@ void worker_teach_access(struct worker *from, struct worker *to, const struct ac
     access_lessons += to->number + 1;
 }
 
-bool replica_can_propose(const struct replica *replica, struct answer *ret_answer)
+bool replica_leads(const struct replica *replica)
+{
+    (void)replica;
+    return leads;
+}
+
+bool replica_can_read(const struct replica *replica, struct answer *ret_answer)
 {
     (void)replica;
     if (!leads)
         *ret_answer = (struct answer){.code = ERR_NOT_LEADER, .leader = 2};
     return leads;
+}
+
+/* Tests propose the entries of any level, as the release of that level did. */
+bool replica_can_propose(const struct replica *replica, struct answer *ret_answer)
+{
+    return replica_can_read(replica, ret_answer);
+}
+
+static bool serves = true;
+
+enum err old_level_check(const struct node *of)
+{
+    (void)of;
+    return serves ? ERR_OK : err_set(ERR_UNAVAILABLE, "the site is at an old level");
 }
 
 enum err replica_propose(struct replica *replica, struct buf *entry, uint64_t *ret_index)
@@ -112,6 +133,11 @@ uint32_t links_level(const struct links *links, uint64_t server)
 {
     (void)links;
     return spoken[server];
+}
+
+bool links_is_up(const struct links *links, uint64_t server)
+{
+    return links_level(links, server) != 0;
 }
 
 enum err links_frame(struct links *links, uint64_t to, uint16_t type, uint64_t request,
@@ -156,6 +182,21 @@ void router_answer(struct worker *worker, struct route *route)
 {
     (void)worker;
     route->done(route);
+}
+
+static enum err leader_says = ERR_UNAVAILABLE; /* Its response to the orders of this node. */
+static unsigned orders_sent;
+
+void router_order(struct worker *worker, struct order_request *request)
+{
+    orders_sent++;
+    request->route.answer.code = leader_says;
+    router_answer(worker, &request->route);
+}
+
+void router_free_order(struct order_request *request)
+{
+    free(request);
 }
 
 void router_fail(struct worker *worker, struct route *route, enum err code, uint32_t retry_ms)

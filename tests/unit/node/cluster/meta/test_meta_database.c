@@ -449,9 +449,6 @@ Test(meta_database, only_a_policy_from_before_level_5_takes_a_name_and_only_a_fr
     open_meta();
     cr_assert_eq(order(DATABASE_CREATE, "d", "", false), ERR_OK);
     cr_assert_eq(order(DATABASE_CREATE, "d/r", "", false), ERR_OK);
-    cr_assert_eq(order(DATABASE_ALTER, "d", "keep", false), ERR_VERSION);
-    cr_assert_eq(order(DATABASE_ALTER, "d/r", "", true), ERR_VERSION);
-    cr_assert_eq(proposed_count, 2, "older replicas could not read these entries");
     meta->state.level = LEVEL_POLICIES;
     cr_assert_eq(order(DATABASE_ALTER, "d", "r", false), ERR_NOT_FOUND);
     cr_assert_eq(order(DATABASE_ALTER, "d", "keep", false), ERR_OK);

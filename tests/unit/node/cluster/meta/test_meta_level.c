@@ -193,6 +193,20 @@ Test(meta_level, never_falls_and_never_passes_what_this_program_speaks)
     close_meta();
 }
 
+/* Later entries name the version of the documents as their base. */
+Test(meta_level, level_10_gives_a_site_with_databases_the_document_that_each_release_creates)
+{
+    uint64_t index;
+
+    open_site();
+    change(DATABASE_CREATE, "plant", 0);
+    cr_assert_eq(meta_level_propose(meta, LEVEL_FORGETTING, &index), ERR_OK);
+    cr_assert_eq(meta_level_propose(meta, LEVEL, &index), ERR_OK);
+    apply_all();
+    cr_assert_eq(meta_state(meta)->documents.version, 1);
+    close_meta();
+}
+
 /* ---- Bytes --------------------------------------------------------------------------------- */
 
 static size_t read_golden(const char *name, uint8_t *out, size_t room)

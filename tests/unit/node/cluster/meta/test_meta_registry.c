@@ -75,11 +75,12 @@ static void close_site(void)
 
 TestSuite(meta_registry, .init = open_site, .fini = close_site);
 
-Test(meta_registry, below_its_level_nothing_is_logged_and_the_response_is_empty)
+Test(meta_registry, a_request_is_retried_until_the_site_has_its_id)
 {
-    meta->state.level = LEVEL_REGISTRY - 1;
-    cr_assert_eq(call((struct registry_request){.op = REGISTRY_SET, {"a", 1}, {"hq", 2}}), ERR_OK);
-    cr_assert(response.size == 0 && proposed_count == 0);
+    meta->state.site.version = 0;
+    cr_assert_eq(call((struct registry_request){.op = REGISTRY_SET, {"a", 1}, {"hq", 2}}),
+                 ERR_BUSY);
+    cr_assert_eq(proposed_count, 0);
 }
 
 Test(meta_registry, a_view_tells_what_exists_and_the_state_outlives_a_drop)

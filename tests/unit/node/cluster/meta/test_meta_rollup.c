@@ -82,13 +82,10 @@ Test(meta_rollup, of_two_changes_to_one_version_only_the_first_applies)
     cr_assert(has("a", "q") && !has("a", "r"));
 }
 
-Test(meta_rollup, nothing_is_logged_below_its_level_or_beyond_a_limit)
+Test(meta_rollup, nothing_is_logged_beyond_a_limit)
 {
     char name[16];
 
-    meta->state.level = LEVEL_ROLLUPS - 1;
-    cr_assert_eq(order(ROLLUP_CREATE, "a", "q"), ERR_VERSION);
-    meta->state.level = LEVEL_ROLLUPS;
     for (unsigned i = 0; i < ROLLUPS_PER_SOURCE; i++) {
         struct slice a = {"a", 1}, own = {name, (size_t)snprintf(name, sizeof name, "q%u", i)};
         struct rollup_change one = {ROLLUP_CREATE, i, {0, a, own, a, a, a}};

@@ -120,12 +120,8 @@ Test(meta_service, nothing_takes_effect_if_a_client_is_gone_meanwhile)
     cr_assert_eq(meta->state.access.count, 0);
 }
 
-Test(meta_service, a_call_waits_for_the_level_and_for_the_change_in_flight)
+Test(meta_service, a_call_waits_for_the_change_in_flight)
 {
-    meta->state.level--;
-    send_call();
-    cr_assert(last_code == ERR_VERSION && proposed_count == 0);
-    meta->state.level++;
     send_call();
     send_call();
     cr_assert(last_code == ERR_BUSY && proposed_count == 1);

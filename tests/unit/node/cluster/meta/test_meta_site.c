@@ -75,14 +75,8 @@ static void remove_third(uint32_t flags)
 
 TestSuite(meta_site, .init = open_site, .fini = close_meta);
 
-Test(meta_site, makes_the_first_map_at_its_level_and_then_rests)
+Test(meta_site, makes_the_first_map_and_then_rests)
 {
-    meta->state.level = LEVEL_SITE_MAP - 1;
-    pass_ms(100, 7);
-    remove_third(0);
-    cr_assert_eq(last_code, ERR_VERSION);
-    cr_assert_eq(proposed_count, 0);
-    meta->state.level = LEVEL_SITE_MAP;
     for (int turn = 0; turn < 3; turn++) {
         pass_ms(100, 7);
         report_targets(site->version, 1);

@@ -13,7 +13,6 @@ static struct worker worker = {.node = &node};
 static struct replica replica = {.number = GROUP, .worker = &worker};
 static const struct frame_header header;
 static uint64_t now_ms = 100000;
-static uint32_t peer_level = LEVEL_VERIFY;
 static struct buf *sent;
 static unsigned responses;
 
@@ -25,7 +24,7 @@ uint64_t worker_now_ms(void)
 uint32_t links_level(const struct links *links, uint64_t server)
 {
     (void)links, (void)server;
-    return peer_level;
+    return LEVEL;
 }
 
 enum err links_frame(struct links *links, uint64_t to, uint16_t type, uint64_t request,
@@ -119,7 +118,4 @@ Test(replica_verify, a_response_counts_for_its_round_until_corruption_is_reporte
     replica.round.began_ms = ++now_ms;
     replica_verify_poll(&replica, now_ms);
     cr_assert_not(replica.round.verified);
-    peer_level = LEVEL_VERIFY - 1;
-    replica_verify_poll(&replica, now_ms);
-    cr_assert(replica.round.verified, "an older release cannot respond");
 }

@@ -10,6 +10,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "client/common/protocol/level.h"
 #include "client/common/protocol/message.h"
 #include "node/cluster/meta/meta.h"
 #include "node/cluster/routing/peer.h"
@@ -55,18 +56,21 @@ static inline void answer_here(struct route *route)
     router_answer(route->origin, route);
 }
 
-static uint32_t level = 2; /* That other nodes speak. */
-
 uint32_t links_level(const struct links *links, uint64_t server)
 {
     (void)links;
     (void)server;
-    return level;
+    return LEVEL;
+}
+
+bool links_is_up(const struct links *links, uint64_t server)
+{
+    return links_level(links, server) != 0;
 }
 
 static uint64_t led_term = 1; /* In which the replicas lead; 0: they do not. */
 
-bool replica_can_propose(const struct replica *replica, struct answer *ret_answer)
+bool replica_can_read(const struct replica *replica, struct answer *ret_answer)
 {
     (void)replica;
     if (led_term == 0)

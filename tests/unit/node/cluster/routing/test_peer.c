@@ -294,7 +294,6 @@ static void come_late(uint16_t type, unsigned frames_before, enum meanwhile mean
 
 Test(peer, a_late_copy_of_an_order_is_not_carried_out)
 {
-    level = 4;
     for (size_t i = 0; i < sizeof orders / sizeof *orders; i++)
         for (unsigned frames = 0; frames < 4; frames++)
             for (enum meanwhile meanwhile = 0; meanwhile < MEANWHILES; meanwhile++)
@@ -303,18 +302,15 @@ Test(peer, a_late_copy_of_an_order_is_not_carried_out)
     router_fini(&worker.router);
 }
 
-Test(peer, an_order_that_is_overtaken_is_carried_out_once_at_any_level)
+Test(peer, an_order_that_is_overtaken_is_carried_out_once)
 {
-    for (level = 3; level <= 4; level++) {
-        local_count = 0;
-        order(FRAME_DELETE, THERE);
-        cr_assert_eq(sent.header.type, level == 3 ? FRAME_DELETE : FRAME_ORDER);
-        carry(2);
-        order(FRAME_DELETE, HERE);
-        carry(9);
-        cr_assert_eq(outcome, ERR_OK);
-        cr_assert_eq(local_count, 2);
-    }
+    order(FRAME_DELETE, THERE);
+    cr_assert_eq(sent.header.type, FRAME_ORDER);
+    carry(2);
+    order(FRAME_DELETE, HERE);
+    carry(9);
+    cr_assert_eq(outcome, ERR_OK);
+    cr_assert_eq(local_count, 2);
     led_term = 0;
     order(FRAME_DELETE, THERE);
     carry(2); /* A node that does not lead gives no ticket. */

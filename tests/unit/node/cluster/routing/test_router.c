@@ -609,36 +609,3 @@ Test(router, asks_the_meta_groups_leader_about_databases)
     cr_assert_eq(done_count, 3);
     close_router();
 }
-
-Test(router, asks_no_node_for_what_its_program_does_not_know)
-{
-    struct order_request *request = calloc(1, sizeof *request);
-
-    open_router();
-    request->route = (struct route){.kind = ROUTE_ORDER, .origin = &worker, .done = database_done};
-    request->frame = FRAME_FINALIZE;
-    level = 1;
-    router_order(&worker, request);
-    cr_assert_eq(last.code, ERR_VERSION);
-    cr_assert_eq(last.retry_ms, 0);
-    cr_assert_not_null(strstr(
-        last.text, "node 2 must handle this request, but supports feature level 1; 2 is required"));
-    cr_assert_eq(frame_count, 0);
-    close_router();
-}
-
-Test(router, asks_no_older_node_a_query_that_it_cannot_read)
-{
-    struct query query = {.database = "db", .table = "t", .skip_nan = true};
-    struct query_request *request;
-
-    open_router();
-    level = 3;
-    request = new_query();
-    request->query = &query;
-    router_query(&worker, request);
-    cr_assert_eq(last.code, ERR_VERSION);
-    cr_assert_not_null(strstr(last.text, "feature level 3; 4 is required: upgrade it first"));
-    cr_assert_eq(frame_count, 0);
-    close_router();
-}

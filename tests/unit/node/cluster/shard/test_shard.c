@@ -396,7 +396,6 @@ Test(shard, a_block_with_converted_values_declares_no_field)
 {
     struct request *request;
 
-    node.level = LEVEL_TYPE_LOOKUPS;
     open_shard();
     expect_end(
         write_with(make_entry(7, 1, "f", FIELD_INT), ENTRY_CONVERTED, (struct leader_time){0}),
@@ -825,7 +824,6 @@ Test(shard, at_a_limit_a_series_in_flight_is_not_called_new)
     struct request *first, *second;
 
     node.options.storage.series_max = 2;
-    node.level = 5;
     open_shard();
     first = write_hosts("a", "b");
     second = write_hosts("a", "c");
@@ -850,13 +848,12 @@ static void delete_done(struct route *route)
 }
 
 /* Write two series, and apply a delete that empties one of them. */
-static void empty_a_series(uint32_t level)
+static void empty_a_series(void)
 {
     struct tombstone tombstone = {.table_key = {"\2db\1t", 5}, .first_ns = 0, .last_ns = 1};
     struct bytes bytes = {0};
     struct request *request;
 
-    node.level = level;
     open_shard();
     shard.deletes_end = &shard.deletes;
     request = write_hosts("a", "b");
@@ -886,7 +883,7 @@ Test(shard, a_delete_is_acknowledged_when_its_empty_series_are_retired)
 {
     struct store_stats stats;
 
-    empty_a_series(5);
+    empty_a_series();
     run_scans();
     shard_sweep_tick(&shard);
     cr_assert_eq(last_index, 3, "one order is in flight");
@@ -900,7 +897,7 @@ Test(shard, a_delete_is_acknowledged_when_its_empty_series_are_retired)
 
 Test(shard, a_slow_sweep_does_not_hold_a_delete_for_long)
 {
-    empty_a_series(5);
+    empty_a_series();
     cr_assert_eq(deletes_done, 0);
     now_ms += 5000;
     shard_sweep_tick(&shard);
@@ -911,18 +908,10 @@ Test(shard, a_slow_sweep_does_not_hold_a_delete_for_long)
 
 Test(shard, an_applied_delete_succeeds_when_its_leader_is_deposed)
 {
-    empty_a_series(5);
+    empty_a_series();
     lose_leadership();
     cr_assert_eq(deletes_done, 1);
     run_scans();
     cr_assert_eq(last_index, 2);
-    close_shard();
-}
-
-Test(shard, below_level_5_no_series_is_ordered_retired)
-{
-    empty_a_series(4);
-    shard_sweep_tick(&shard);
-    cr_assert(deletes_done == 1 && scan == NULL && last_index == 2);
     close_shard();
 }

@@ -43,41 +43,6 @@ Test(shard_access, denies_a_series_of_another_database_by_key_and_by_id)
     cr_assert_eq(check("other/t", 7), ERR_DENIED);
 }
 
-static enum err check_key(size_t value_size, uint32_t level)
-{
-    static char value[NAME_SIZE_MAX + 1], key[KEY_SIZE_MAX];
-    static struct node node;
-    static struct worker worker = {.node = &node};
-    static const struct shard shard = {.worker = &worker};
-    struct tag tag = {{"t", 1}, {value, value_size}};
-    size_t size =
-        key_write((struct slice){"d", 1}, (struct slice){"m", 1}, &tag, 1, key, sizeof key);
-    struct block_builder *builder;
-    struct block_view view;
-    struct buf *block;
-    uint32_t series;
-    enum err err;
-
-    atomic_store(&node.level, level);
-    cr_assert_eq(block_builder_new(&builder), ERR_OK);
-    cr_assert_eq(block_builder_series(builder, key, size, key_table_size(key, size),
-                                      key_hash(key, size), BLOCK_ID_NONE, &series),
-                 ERR_OK);
-    cr_assert_eq(block_builder_finish(builder, 0, &block, &series), ERR_OK);
-    cr_assert_eq(block_view(block->bytes, block->size, true, &view), ERR_OK);
-    err = shard_check_keys(&shard, &view);
-    block_builder_free(builder);
-    buf_unref(block);
-    return err;
-}
-
-Test(shard_access, keeps_long_tag_values_out_of_the_log_below_level_5)
-{
-    cr_assert_eq(check_key(NAME_SIZE_MAX, 4), ERR_OK);
-    cr_assert_eq(check_key(NAME_SIZE_MAX + 1, 4), ERR_BUSY);
-    cr_assert_eq(check_key(NAME_SIZE_MAX + 1, 5), ERR_OK);
-}
-
 /* Forward a block with two keys, for which the leader returns these ids. */
 static enum err forward(struct allowance *allowance, uint32_t first_id, uint32_t second_id)
 {

@@ -4,7 +4,6 @@
  */
 #include <criterion/criterion.h>
 
-#include "client/common/protocol/level.h"
 #include "node/cluster/shard/shard_internal.h"
 #include "node/cluster/shard/shard_memory.h"
 #include "node/worker/compactor.h"
@@ -339,7 +338,7 @@ Test(shard_compact, one_is_ordered_alone_if_no_seal_is_near)
     cr_assert_not(shard_compact_is_due(&shard, 1));
 }
 
-Test(shard_compact, old_segments_are_converted_from_level_7_within_the_write_budget)
+Test(shard_compact, old_segments_are_converted_within_the_write_budget)
 {
     struct seal_compaction compactions[SEAL_COMPACTIONS_MAX];
 
@@ -348,9 +347,6 @@ Test(shard_compact, old_segments_are_converted_from_level_7_within_the_write_bud
     shard.quiet.index = UINT64_MAX;
     replica.led_since_ms = now_ms;
     now_ms += 60 * 1000;
-    node.level = LEVEL_GRIDS - 1;
-    cr_assert_eq(shard_compact_plan(&shard, compactions), 0);
-    node.level = LEVEL_GRIDS;
     cr_assert_eq(shard_compact_plan(&shard, compactions), 1);
     node.options.log.writes_per_day = 1000000000; /* Conversions get 578 bytes a second. */
     cr_assert_eq(shard_compact_plan(&shard, compactions), 0);
@@ -367,7 +363,7 @@ Test(shard_compact, old_segments_are_converted_from_level_7_within_the_write_bud
     shard_compact_cancel(&shard);
 }
 
-Test(shard_compact, days_under_a_retention_are_merged_from_level_10_within_the_write_budget)
+Test(shard_compact, days_under_a_retention_are_merged_within_the_write_budget)
 {
     struct schema_database database = {.retention_ns = 4000 * (uint64_t)SEAL_WINDOW_DEFAULT_NS};
     struct seal_compaction compactions[SEAL_COMPACTIONS_MAX];
@@ -381,12 +377,9 @@ Test(shard_compact, days_under_a_retention_are_merged_from_level_10_within_the_w
     shard.quiet.index = UINT64_MAX;
     replica.led_since_ms = now_ms;
     node.options.log.writes_per_day = 1000000000; /* Spans get 578 bytes a second. */
-    node.level = LEVEL_SPANS;
     now_ms += 400 * 1000;
     cr_assert_eq(shard_compact_plan(&shard, compactions), 0);
     now_ms += 112 * 1000;
     cr_assert_eq(shard_compact_plan(&shard, compactions), 1);
-    node.level = LEVEL_SPANS - 1;
-    cr_assert_eq(shard_compact_plan(&shard, compactions), 0);
     schema_map_fini(&worker.schema);
 }

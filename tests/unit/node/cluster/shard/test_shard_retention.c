@@ -427,31 +427,25 @@ Test(shard_retention, a_deleted_table_has_its_types_asked_for_again)
     cr_assert_eq(schema_map_find(&worker.schema, cpu, v), FIELD_STRING);
 }
 
-Test(shard_retention, commands_are_extended_and_drop_empty_segments_from_level_10)
+Test(shard_retention, commands_are_extended_and_drop_empty_segments)
 {
     enum store_outcome outcome;
+    struct seal_order order;
+    struct buf *entry;
+    bool drops;
 
     put("cpu", 1);
     seal();
     cr_assert_eq(store_rig_apply(&replica, entries_delete(0, 0, "cpu", NULL, 0, 9), &outcome),
                  ERR_OK);
     cr_assert_eq(store_rig_prove(&replica, replica.log_count), ERR_OK);
-    for (uint32_t level = LEVEL_SPANS - 1; level <= LEVEL_SPANS; level++) {
-        struct seal_order order;
-        struct buf *entry;
-        bool drops;
-
-        node.level = level;
-        entry = shard_seal_order(&shard, (struct slice){NULL, 0}, &drops);
-        cr_assert_eq(seal_order_read(entry, &order), ERR_OK);
-        cr_assert_eq(order.extended, level == LEVEL_SPANS);
-        cr_assert_eq(order.empties_left, order.extended);
-        cr_assert_eq(drops, order.extended);
-        buf_unref(entry);
-    }
+    entry = shard_seal_order(&shard, (struct slice){NULL, 0}, &drops);
+    cr_assert_eq(seal_order_read(entry, &order), ERR_OK);
+    cr_assert(order.extended && order.empties_left == 1 && drops);
+    buf_unref(entry);
 }
 
-Test(shard_retention, wide_deletes_need_level_4_and_wait_when_there_are_many)
+Test(shard_retention, wide_deletes_wait_when_there_are_many)
 {
     const struct tombstone wide = {
         .table_key = {"\2db", 3}, .last_ns = 9, .tables = {"\1\0\0\0\3\0\0\0cpu", 11}};
@@ -461,10 +455,6 @@ Test(shard_retention, wide_deletes_need_level_4_and_wait_when_there_are_many)
     put("cpu", 1);
     seal();
     tombstone_put(&wide, &bytes);
-    node.level = 3;
-    ask_delete((char *)bytes.data, bytes.size);
-    cr_assert_eq(last_code, ERR_VERSION);
-    node.level = 4;
     for (int i = 0; i < TOMBSTONES_WAIT_COUNT; i++) {
         ask_delete((char *)bytes.data, bytes.size);
         cr_assert_eq(last_code, ERR_END, "%d: %s", i, last_text);

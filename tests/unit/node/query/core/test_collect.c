@@ -1,13 +1,11 @@
 /*
- * The partial results of shards equal the results from sorted rows, which feature level 6 enforces,
- * on real stores (query_rig.h).
+ * The partial results of shards equal the results from sorted rows, on real stores (query_rig.h).
  */
 #include <criterion/criterion.h>
 #include <math.h>
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "client/common/protocol/level.h"
 #include "node/query/influxql/influxql.h"
 #include "node/query/influxql/output/influxql_text.h"
 #include "tests/support/query_rig.h"
@@ -38,7 +36,7 @@ static enum err watch(void *ctx, struct job_env *env, enum job_next next)
     return ERR_OK;
 }
 
-static struct outcome run(struct query_rig *rig, const char *text, uint32_t level)
+static struct outcome run(struct query_rig *rig, const char *text, const char *without)
 {
     struct influxql_request request = {.text = slice_from_text(text),
                                        .database = {"db", 2},
@@ -46,7 +44,7 @@ static struct outcome run(struct query_rig *rig, const char *text, uint32_t leve
     struct outcome outcome = {0};
     struct job *job;
 
-    query_rig_set_level(rig, level);
+    query_rig_without(without);
     cr_assert_eq(influxql_new(&request, &job), ERR_OK);
     cr_assert_eq(query_rig_run_with(rig, job, (START_S + HOURS * INT64_C(3600)) * 1000000000, watch,
                                     &outcome, &outcome.text),
@@ -77,10 +75,10 @@ static bool are_alike(const char *a, const char *b)
     return *a == *b;
 }
 
-/* Returns the outcome at the highest level, without its text. */
+/* Returns the outcome of the partial results, without its text. */
 static struct outcome compare(struct query_rig *rig, const char *text)
 {
-    struct outcome rows = run(rig, text, LEVEL_SUMMARIES - 1), parts = run(rig, text, LEVEL);
+    struct outcome rows = run(rig, text, "rule.summaries"), parts = run(rig, text, NULL);
 
     cr_assert(are_alike((const char *)rows.text.data, (const char *)parts.text.data), "%s:\n%s\n%s",
               text, (const char *)rows.text.data, (const char *)parts.text.data);

@@ -4,7 +4,6 @@
 #include <math.h>
 #include <stdio.h>
 
-#include "client/common/protocol/level.h"
 #include "node/query/influxql/influxql.h"
 #include "node/query/influxql/output/influxql_text.h"
 #include "tests/support/query_rig.h"
@@ -445,8 +444,4 @@ Test(extensions, what_cannot_be_right_is_refused)
     expect("CREATE CONTINUOUS QUERY q ON db BEGIN SELECT time_weighted_mean(v) INTO u FROM t GROUP "
            "BY time(1m) END",
            "reads beyond one window");
-    query_rig_set_level(rig, LEVEL_SQL - 1);
-    expect("SELECT row() FROM t", "row() requires feature level 8");
-    expect("SELECT count(row()) FROM t", "row() requires feature level 8");
-    expect("SELECT exact_sum(i) FROM t", "exact_sum() requires feature level 8");
 }

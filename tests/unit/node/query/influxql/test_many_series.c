@@ -1,9 +1,8 @@
-/* Statements over many series and tables. Pages, ranges and batches must give the response of level
- * 6, which lists everything at once and queries each table by itself. */
+/* Statements over many series and tables. Pages, ranges and batches must give the response that
+ * results from listing everything at once and querying each table by itself. */
 #include <criterion/criterion.h>
 #include <stdio.h>
 
-#include "client/common/protocol/level.h"
 #include "node/query/influxql/influxql.h"
 #include "node/query/influxql/output/influxql_text.h"
 #include "node/query/promql/promql_list.h"
@@ -11,7 +10,7 @@
 #include "tests/support/seed.h"
 
 struct trial {
-    uint32_t level;
+    bool is_plain;         /* It is that reference. */
     uint64_t memory_bytes; /* 0: the rig's. */
     uint32_t page;         /* The most items that a shard returns at once; 0: the job decides. */
     /* Counted by the run: */
@@ -27,7 +26,8 @@ static enum err observe(void *ctx, struct job_env *env, enum job_next next)
     for (uint32_t i = 0; next == JOB_REQUEST && i < env->request_count; i++) {
         struct query *query = &env->requests[i].query;
 
-        cr_assert_leq(level_of_query(query), trial->level);
+        if (trial->is_plain)
+            query->list = (struct query_list){0};
         if (trial->page > 0 && query->list.count > trial->page)
             query->list.count = trial->page;
         trial->requests++;
@@ -47,7 +47,7 @@ static struct bytes respond(struct query_rig *rig, const char *text, struct tria
     struct bytes out = {0};
     struct job *job;
 
-    query_rig_set_level(rig, trial->level);
+    query_rig_without(trial->is_plain ? "rule.many_tables" : NULL);
     cr_assert_eq(influxql_new(&request, &job), ERR_OK);
     cr_assert_eq(query_rig_run_with(rig, job, 0, observe, trial, &out), ERR_OK, "%s", text);
     bytes_put_u8(&out, 0);
@@ -56,7 +56,7 @@ static struct bytes respond(struct query_rig *rig, const char *text, struct tria
 
 static struct trial expect_same(struct query_rig *rig, const char *text, struct trial trial)
 {
-    struct bytes expected = respond(rig, text, &(struct trial){.level = LEVEL_RANGES});
+    struct bytes expected = respond(rig, text, &(struct trial){.is_plain = true});
     struct bytes found = respond(rig, text, &trial);
 
     cr_assert_null(strstr((const char *)expected.data, "\"error\""), "%s", expected.data);
@@ -130,10 +130,9 @@ Test(many_series, pages_of_any_size_form_the_whole_list)
         struct query_rig *rig = make_series(&chance, 400, signs);
 
         for (size_t i = 0; i < sizeof texts / sizeof *texts; i++) {
-            (void)expect_same(rig, texts[i], (struct trial){.level = LEVEL});
-            (void)expect_same(
-                rig, texts[i],
-                (struct trial){.level = LEVEL, .page = 3 + (uint32_t)seed_below(&chance, 40)});
+            (void)expect_same(rig, texts[i], (struct trial){0});
+            (void)expect_same(rig, texts[i],
+                              (struct trial){.page = 3 + (uint32_t)seed_below(&chance, 40)});
         }
         query_rig_free(rig);
     }
@@ -143,7 +142,7 @@ Test(many_series, a_limit_goes_to_the_shards)
 {
     uint64_t chance = seed_of_run("many_series limit");
     struct query_rig *rig = make_series(&chance, 2000, 0);
-    struct trial trial = {.level = LEVEL};
+    struct trial trial = {0};
 
     trial = expect_same(rig, "SHOW SERIES LIMIT 5 OFFSET 2", trial);
     trial = expect_same(rig, "SHOW TAG VALUES FROM t WITH KEY = host LIMIT 7", trial);
@@ -163,14 +162,12 @@ Test(many_series, groups_that_do_not_fit_are_cut_by_ranges)
     struct query_rig *rig = make_series(&chance, 6000, 3);
 
     for (size_t i = 0; i < sizeof texts / sizeof *texts; i++) {
-        struct trial trial = {.level = LEVEL, .memory_bytes = 400 * 1024, .page = 150};
+        struct trial trial = {.memory_bytes = 400 * 1024, .page = 150};
 
         trial = expect_same(rig, texts[i], trial);
         cr_assert_gt(trial.ranges, 0);
         cr_assert_lt(trial.requests, 200, "%u", trial.requests);
     }
-    (void)expect_same(rig, texts[0],
-                      (struct trial){.level = LEVEL_RANGES, .memory_bytes = 600 * 1024});
     query_rig_free(rig);
 }
 
@@ -266,8 +263,8 @@ Test(many_series, tables_give_the_same_together_as_one_by_one)
     struct query_rig *rig = make_tables(&chance);
 
     for (size_t i = 0; i < sizeof texts / sizeof *texts; i++)
-        (void)expect_same(rig, texts[i], (struct trial){.level = LEVEL});
-    (void)expect_same(rig, texts[0], (struct trial){.level = LEVEL, .memory_bytes = 100 * 1024});
+        (void)expect_same(rig, texts[i], (struct trial){0});
+    (void)expect_same(rig, texts[0], (struct trial){.memory_bytes = 100 * 1024});
     query_rig_free(rig);
 }
 
@@ -275,7 +272,7 @@ Test(many_series, requests_follow_the_tables_that_match)
 {
     uint64_t chance = seed_of_run("many_series requests");
     struct query_rig *rig = make_tables(&chance);
-    struct trial trial = {.level = LEVEL};
+    struct trial trial = {0};
 
     cr_assert_eq(expect_same(rig, "SELECT last(w) FROM /.*/ GROUP BY *", trial).requests, 2);
     cr_assert_eq(expect_same(rig, "SELECT mean(v) FROM /.*/ WHERE only = '1'", trial).requests, 2);

@@ -3,7 +3,6 @@
 #include <math.h>
 #include <stdio.h>
 
-#include "client/common/protocol/level.h"
 #include "node/query/influxql/influxql.h"
 #include "node/query/influxql/output/influxql_text.h"
 #include "tests/support/query_rig.h"
@@ -435,16 +434,13 @@ Test(markers, are_not_crossed_by_a_transform_of_filled_windows_or_by_a_join)
     expect("SELECT value FROM h fill(previous) LIMIT 3", "[[0,10],[10,10],[50,4]]");
 }
 
-Test(markers, make_no_series_and_are_ignored_below_their_level)
+Test(markers, make_no_series)
 {
     query_rig_write(rig, "db",
                     slice_from_text("h,d=a value=" MARKER_TEXT " 0\nh,d=b value=1 0\n"
                                     "h,d=b value=" MARKER_TEXT " 40\n"));
     expect("SELECT last(value)" RANGE " GROUP BY d, time(35ns) fill(previous) SLIMIT 1",
            "[[0,1],[35,null]]");
-    query_rig_set_level(rig, LEVEL_MARKERS - 1);
-    expect("SELECT last(value)" RANGE " GROUP BY d, time(35ns) fill(previous)", "[[0,1],[35,1]]");
-    expect("SELECT count(stale(value)) FROM h", "stale() requires feature level 11");
 }
 
 Test(markers, stay_with_their_table_in_a_batch_and_with_their_month)

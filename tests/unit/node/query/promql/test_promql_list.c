@@ -1,22 +1,22 @@
 /* Lists of series, labels and values, on real stores, with and without the help of the shards. */
 #include <criterion/criterion.h>
+#include <jansson.h>
 #include <stdio.h>
 
-#include "client/common/protocol/level.h"
 #include "node/query/promql/promql_list.h"
 #include "tests/support/query_rig.h"
 #include "tests/support/seed.h"
 
+#define ALL "{__name__=~'.+'}"
+
 static enum err (*real_step)(struct job *, struct job_env *, enum job_next *);
-static uint32_t level;
 static bool refuses_series; /* The shards' lists of series fail as if they were too large. */
 static bool has_requested;
 
-static enum err step_at_level(struct job *job, struct job_env *env, enum job_next *ret_next)
+static enum err step_with_refusals(struct job *job, struct job_env *env, enum job_next *ret_next)
 {
     enum err err;
 
-    env->level = level;
     for (uint32_t i = 0; refuses_series && has_requested && i < env->request_count; i++) {
         if (env->requests[i].query.range.list == QUERY_SERIES)
             err_save(&env->requests[i].outcome, err_set(ERR_LIMIT, "too large"));
@@ -34,7 +34,7 @@ static struct bytes response_to(struct query_rig *rig, const struct promql_list 
 
     cr_assert_eq(promql_list_new(list, &bytes, &job), ERR_OK);
     real_step = job->step;
-    job->step = step_at_level;
+    job->step = step_with_refusals;
     cr_assert_eq(query_rig_run(rig, job, 0, &out), ERR_OK, "%s", err_detail());
     bytes_put_u8(&out, 0);
     return out;
@@ -88,12 +88,11 @@ static void check(struct query_rig *rig, const struct example *example)
     for (char *at = expected; (at = strchr(at, '\'')) != NULL;)
         *at = '"';
     out = response_to(rig, &list);
-    cr_assert_str_eq((char *)out.data, expected, "level %u: %s, not %s", level, (char *)out.data,
-                     expected);
+    cr_assert_str_eq((char *)out.data, expected, "%s, not %s", (char *)out.data, expected);
     bytes_fini(&out);
 }
 
-Test(promql_list, lists_are_the_same_at_each_level_before_and_after_a_seal)
+Test(promql_list, lists_are_the_same_before_and_after_a_seal)
 {
     struct query_rig *rig = query_rig_new(2);
 
@@ -107,10 +106,8 @@ Test(promql_list, lists_are_the_same_at_each_level_before_and_after_a_seal)
                                     "up,job=j,host_name=own value=1 1500000000\n"
                                     "lone value=true 1500000000\n"));
     for (int sealed = 0; sealed <= 1; sealed++) {
-        for (level = LEVEL_RANGES - 1; level <= LEVEL_RANGE_FIELDS; level++) {
-            for (size_t i = 0; i < sizeof examples / sizeof *examples; i++)
-                check(rig, &examples[i]);
-        }
+        for (size_t i = 0; i < sizeof examples / sizeof *examples; i++)
+            check(rig, &examples[i]);
         query_rig_seal(rig);
     }
     query_rig_free(rig);
@@ -136,7 +133,42 @@ static void write_hosts(struct query_rig *rig, const char *database, int64_t fro
     bytes_fini(&lines);
 }
 
-/* Below level 6, lists come from the newest sample of each series, and from each table's index. */
+static json_t *data_of(struct query_rig *rig, const struct promql_list *list)
+{
+    struct bytes text = response_to(rig, list);
+    json_t *response = json_loads((const char *)text.data, 0, NULL);
+    json_t *data = json_incref(json_object_get(response, "data"));
+
+    cr_assert(json_is_array(data), "%s", text.data);
+    json_decref(response);
+    bytes_fini(&text);
+    return data;
+}
+
+/* Whether `listed` has exactly the values of the label `name` in `series`, or without a name, their
+ * labels. */
+static bool follows_from(json_t *listed, json_t *series, const char *name)
+{
+    json_t *expected = json_object(), *value;
+    const char *label;
+    bool follows;
+
+    for (size_t at = 0; at < json_array_size(series); at++) {
+        json_object_foreach(json_array_get(series, at), label, value)
+        {
+            if (name[0] == '\0' || strcmp(label, name) == 0)
+                json_object_set(expected, name[0] == '\0' ? label : json_string_value(value),
+                                value);
+        }
+    }
+    follows = json_array_size(listed) == json_object_size(expected);
+    for (size_t at = 0; at < json_array_size(listed); at++)
+        follows &= json_object_get(expected, json_string_value(json_array_get(listed, at))) != NULL;
+    json_decref(expected);
+    return follows;
+}
+
+/* With a limit, series are listed from their newest samples, which is the reference. */
 Test(promql_list, shortcuts_through_the_indexes_do_not_change_a_list)
 {
     static const char *const selectors[] = {"", "m_f", "m_g", "m_f{rack!='r1'}", "m_f{bay='1'}"};
@@ -151,7 +183,7 @@ Test(promql_list, shortcuts_through_the_indexes_do_not_change_a_list)
             .kind = name[0] != '\0' ? PROMQL_LIST_VALUES : PROMQL_LIST_LABELS,
             .selectors = {selector, selector[0] != '\0' ? strlen(selector) + 1 : 0},
             .first_ms = 1000 * (int64_t)seed_below(&seed, 12 + (uint64_t)round / 2)};
-        struct bytes plain, pushed;
+        json_t *listed, *series, *sampled;
 
         if (round % 20 == 0)
             write_hosts(rig, round == 80 ? "e" : "d", 1 + round / 2, &seed);
@@ -159,23 +191,19 @@ Test(promql_list, shortcuts_through_the_indexes_do_not_change_a_list)
             query_rig_seal(rig);
         list.last_ms = list.first_ms + 1000 * (int64_t)seed_below(&seed, round % 2 ? 40 : 3);
         (void)snprintf(list.name, sizeof list.name, "%s", name);
-        level = LEVEL_RANGES - 1;
-        plain = response_to(rig, &list);
-        level = LEVEL_RANGES;
-        pushed = response_to(rig, &list);
-        cr_assert_str_eq((char *)pushed.data, (char *)plain.data, "round %d", round);
-        bytes_fini(&plain);
-        bytes_fini(&pushed);
-        if (selector[0] == '\0' || round % 3 > 0)
-            continue;
+        listed = data_of(rig, &list);
         list.kind = PROMQL_LIST_SERIES;
+        if (selector[0] == '\0')
+            list.selectors = (struct slice){ALL, sizeof ALL};
         refuses_series = round % 9 == 0;
-        plain = response_to(rig, &list);
-        level = LEVEL_RANGE_FIELDS;
-        pushed = response_to(rig, &list);
-        cr_assert_str_eq((char *)pushed.data, (char *)plain.data, "round %d", round);
-        bytes_fini(&plain);
-        bytes_fini(&pushed);
+        series = data_of(rig, &list);
+        list.limit = 1000000;
+        sampled = data_of(rig, &list);
+        cr_assert(json_equal(series, sampled), "round %d", round);
+        cr_assert(follows_from(listed, sampled, name), "round %d", round);
+        json_decref(listed);
+        json_decref(series);
+        json_decref(sampled);
     }
     query_rig_free(rig);
 }

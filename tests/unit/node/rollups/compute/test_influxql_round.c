@@ -9,7 +9,6 @@
 #include <stdlib.h>
 
 #include "client/common/meta/rollup_list.h"
-#include "client/common/protocol/level.h"
 #include "node/query/influxql/influxql.h"
 #include "node/query/influxql/output/influxql_text.h"
 #include "node/rollups/compute/influxql_round.h"
@@ -649,9 +648,9 @@ Test(influxql_round, rounds_during_a_release_do_not_undo_it)
     cr_assert_str_eq(sums(), HEAD "t,host=a,0,5\nt,host=a,60,5\nt,host=a,120,5\n");
 }
 
-Test(influxql_round, at_level_6_deletes_clear_nothing_and_say_so)
+Test(influxql_round, deletes_of_an_old_log_clear_nothing_and_say_so)
 {
-    query_rig_set_level(rig, LEVEL_ROLLUPS);
+    query_rig_record_no_removals(rig);
     prune_within_a_window();
     put("t,host=a", 8, 110);
     put("t,host=a", 16, 120);

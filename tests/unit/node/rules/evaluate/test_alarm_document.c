@@ -1,7 +1,6 @@
 #include <criterion/criterion.h>
 #include <stdio.h>
 
-#include "client/common/protocol/level.h"
 #include "node/rules/evaluate/alarm_document.h"
 #include "tests/support/seed.h"
 
@@ -165,29 +164,18 @@ Test(alarm_document, a_faulty_alarm_is_refused_with_its_cause)
     }
 }
 
-Test(alarm_document, storing_needs_the_level_and_leaves_space_for_other_documents)
+Test(alarm_document, storing_leaves_space_for_other_documents)
 {
     struct slice text = slice_from_text(golden);
     struct documents stored = {0};
     char name[32];
 
-    cr_assert_eq(alarm_document_check(&stored, LEVEL_ALARMS - 1, NAME, text), ERR_VERSION);
-    cr_assert_eq(alarm_document_check(&stored, LEVEL_ALARMS - 1, "rules/a.yml", text), ERR_VERSION);
-    cr_assert_eq(alarm_document_check(&stored, LEVEL_ALARMS - 1, "rules/a.yml",
-                                      slice_from_text(ONE("expr: up"))),
-                 ERR_OK);
-    for (uint32_t level = LEVEL_DEADBANDS - 1; level <= LEVEL_DEADBANDS; level++)
-        cr_assert_eq(
-            alarm_document_check(
-                &stored, level, "rules/a.yml",
-                slice_from_text(ONE("alarm: {table: t, field: f, above: 5, deadband: 1}"))),
-            level < LEVEL_DEADBANDS ? ERR_VERSION : ERR_OK);
     cr_assert_eq(alarm_document_check(
-                     &stored, LEVEL_ALARMS, "rules/a.yml",
+                     &stored, NAME,
                      slice_from_text(ONE("alarm: {table: t, field: f, above: 5, deadband: -1}"))),
                  ERR_INVALID);
     cr_assert_eq(alarm_document_check(
-                     &stored, LEVEL_ALARMS, "rules/a.yml",
+                     &stored, NAME,
                      slice_from_text(ONE("alarm: {table: t, field: f, equal: 5, deadband: 1}"))),
                  ERR_INVALID);
     for (int i = 0; i < ALARM_DOCUMENTS_COUNT_MAX; i++) {
@@ -195,17 +183,15 @@ Test(alarm_document, storing_needs_the_level_and_leaves_space_for_other_document
 
         (void)snprintf(name, sizeof name, "rules/%d.alarm", i);
         edit.name = slice_from_text(name);
-        cr_assert_eq(alarm_document_check(&stored, LEVEL_ALARMS, name, text), ERR_OK);
+        cr_assert_eq(alarm_document_check(&stored, name, text), ERR_OK);
         cr_assert_eq(documents_apply(&stored, &(struct documents_change){.base = stored.version,
                                                                          .edits = &edit,
                                                                          .count = 1}),
                      ERR_OK);
     }
-    cr_assert_eq(alarm_document_check(&stored, LEVEL_ALARMS, NAME, text), ERR_LIMIT);
-    cr_assert_eq(alarm_document_check(&stored, LEVEL_ALARMS, name, text), ERR_OK);
-    cr_assert_eq(alarm_document_check(&stored, LEVEL_ALARMS, "rules/more.yml", text), ERR_OK);
-    for (uint32_t level = LEVEL_ALARMS - 1; level <= LEVEL_ALARMS; level++)
-        cr_assert_eq(alarm_document_check(&stored, level, NAME, slice_from_text(ONE("expr: up"))),
-                     ERR_OK);
+    cr_assert_eq(alarm_document_check(&stored, NAME, text), ERR_LIMIT);
+    cr_assert_eq(alarm_document_check(&stored, name, text), ERR_OK);
+    cr_assert_eq(alarm_document_check(&stored, "rules/more.yml", text), ERR_OK);
+    cr_assert_eq(alarm_document_check(&stored, NAME, slice_from_text(ONE("expr: up"))), ERR_OK);
     documents_fini(&stored);
 }

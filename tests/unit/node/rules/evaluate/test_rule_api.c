@@ -1,6 +1,5 @@
 #include <criterion/criterion.h>
 
-#include "client/common/protocol/level.h"
 #include "node/rules/evaluate/rule_api.h"
 
 static enum err refuse(struct job_memory *memory, uint64_t bytes)
@@ -13,7 +12,7 @@ static enum err refuse(struct job_memory *memory, uint64_t bytes)
 static enum err respond(struct job_memory memory)
 {
     struct rule_json_request request = {.database = slice_from_text("default")};
-    struct job_env env = {.level = LEVEL_RULES, .memory = memory};
+    struct job_env env = {.memory = memory};
     enum job_next next;
     struct job *job;
     uint64_t bytes;

@@ -4,7 +4,6 @@
 
 #include "client/common/net/site_key.h"
 #include "client/common/protocol/gateway_mark.h"
-#include "client/common/protocol/level.h"
 #include "node/site/authority/authority.h"
 #include "node/worker/node.h"
 
@@ -80,7 +79,6 @@ static void add_gateway(const char *name)
 
 static void set_up(void)
 {
-    state.level = LEVEL_GATEWAY_FILES;
     add_gateway("a");
     add_gateway("b");
 }
@@ -147,14 +145,12 @@ Test(config_files, only_a_gateway_gets_files_and_those_of_others_only_without_th
     cr_assert(get("admin", "a") == ERR_DENIED && save("admin", "one") == ERR_DENIED);
 }
 
-Test(config_files, it_needs_the_site_key_and_the_feature_level)
+Test(config_files, it_needs_the_site_key)
 {
     cr_assert_eq(save("a", "one"), ERR_OK);
     key.bytes[0]++;
     cr_assert_eq(get("a", ""), ERR_DENIED);
     cr_assert_not_null(strstr(err_detail(), "need the site.key that the backup had"));
-    state.level--;
-    cr_assert_eq(save("a", "one"), ERR_VERSION);
 }
 
 Test(config_files, the_copies_share_a_limit_and_those_of_dropped_clients_do_not_count)

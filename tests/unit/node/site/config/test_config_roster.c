@@ -7,11 +7,11 @@ static struct config_roster roster;
 static void report(uint64_t process, const char *host, uint32_t sources, const char *example,
                    uint64_t now_s)
 {
-    struct gateway_problem running = {slice_from_text(GATEWAY_REPORT_RUNNING),
-                                      slice_from_text("plant"), slice_from_text(host),
-                                      slice_from_text(example), sources};
+    struct gateway_report sent = {process, true, sources, .database = "plant"};
 
-    config_roster_note(&roster, process, &running, now_s * 1000);
+    (void)snprintf(sent.host, sizeof sent.host, "%s", host);
+    (void)snprintf(sent.example, sizeof sent.example, "%s", example);
+    config_roster_note(&roster, &sent, now_s * 1000);
 }
 
 /* Returns the sum of the processes that count as stopped. */
@@ -43,7 +43,7 @@ Test(config_roster, a_silent_gateway_is_missed_for_a_day)
 
 Test(config_roster, a_gateway_that_gives_up_its_sources_is_not_missed)
 {
-    config_roster_note(&roster, 1, NULL, 1002000);
+    config_roster_note(&roster, &(struct gateway_report){.process = 1}, 1002000);
     cr_assert_eq(stopped(2000), 0);
 }
 

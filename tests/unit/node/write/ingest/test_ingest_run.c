@@ -1,7 +1,6 @@
 /*
  * Which rows go into mixed sections, and that the last write of a value wins all the same.
  */
-#include "client/common/protocol/level.h"
 #include "tests/support/seed.h"
 #include "tests/unit/node/write/ingest/ingest_fake.h"
 
@@ -71,13 +70,12 @@ static void give_tables(struct ingest_request *request, unsigned tables)
 }
 
 /* Let the cache know one series in each of so many tables, with the field "a". */
-static void open_with(unsigned tables, uint32_t level)
+static void open_with(unsigned tables)
 {
     struct ingest_request *request;
 
     open_ingest();
     answer_at_once = true;
-    atomic_store(&node.level, level);
     request = begin(false);
     give_tables(request, tables);
     give(request, "", true);
@@ -86,11 +84,11 @@ static void open_with(unsigned tables, uint32_t level)
         ingest->cache.chunks[0].entries[at].id = at;
 }
 
-static void expect_mixed(unsigned tables, uint32_t level, uint32_t rows)
+static void expect_mixed(unsigned tables, uint32_t rows)
 {
     struct ingest_request *request;
 
-    open_with(tables, level);
+    open_with(tables);
     request = begin(false);
     give_tables(request, tables);
     give_tables(request, tables);
@@ -103,17 +101,12 @@ static void expect_mixed(unsigned tables, uint32_t level, uint32_t rows)
 
 Test(ingest_run, rows_of_many_tables_with_the_same_fields_are_mixed)
 {
-    expect_mixed(TABLES, LEVEL_MIXED, 2 * TABLES);
+    expect_mixed(TABLES, 2 * TABLES);
 }
 
 Test(ingest_run, rows_of_a_few_tables_are_not_mixed)
 {
-    expect_mixed(7, LEVEL_MIXED, 0);
-}
-
-Test(ingest_run, no_rows_are_mixed_while_older_nodes_may_get_them)
-{
-    expect_mixed(TABLES, LEVEL_MIXED - 1, 0);
+    expect_mixed(7, 0);
 }
 
 /* Tables gain fields while their rows are in the builders, and rows lack some or reorder them. */
@@ -122,7 +115,7 @@ Test(ingest_run, the_last_write_wins_across_sections)
     static uint64_t written[TABLES][TIMES][FIELDS];
     uint64_t chance = seed_of_run("mixed rows"), serial = 0;
 
-    open_with(TABLES, LEVEL_MIXED);
+    open_with(TABLES);
     for (unsigned round = 0; round < 30; round++) {
         struct ingest_request *request = begin(false);
         struct bytes lines = {0};

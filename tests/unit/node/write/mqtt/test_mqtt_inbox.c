@@ -2,7 +2,6 @@
  * How an inbox keeps dead letters and ties, against a played site.
  * test_mqtt_session.c covers the rest.
  */
-#include "client/common/protocol/level.h"
 #include "node/query/executor/database_list.h"
 #include "node/worker/port_flows.h"
 #include "node/write/mqtt/mqtt_inbox.h"
@@ -42,7 +41,6 @@ static void start(void)
 
     open_ingest();
     node.time.offset_ns = 1800000000 * (int64_t)NS_PER_S;
-    node.level = LEVEL;
     node.options.mqtt.rejected_bytes = 1 << 20;
     worker.access_current = true;
     context = (struct mqtt_inbox_context){.worker = &worker,

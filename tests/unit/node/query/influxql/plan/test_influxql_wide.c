@@ -4,7 +4,6 @@
 #include <stdarg.h>
 #include <stdio.h>
 
-#include "client/common/protocol/level.h"
 #include "node/query/influxql/influxql.h"
 #include "node/query/influxql/output/influxql_text.h"
 #include "tests/support/query_rig.h"
@@ -118,8 +117,6 @@ Test(influxql_wide, one_device_has_the_result_that_it_would_have_alone)
 {
     expect_as_if_alone();
     query_rig_seal(rig);
-    expect_as_if_alone();
-    query_rig_set_level(rig, LEVEL_MARKERS);
     expect_as_if_alone();
 }
 

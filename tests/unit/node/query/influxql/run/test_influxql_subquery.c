@@ -1,11 +1,10 @@
 /*
  * The three ways to serve a subquery give one result, on real stores (query_rig.h). A second
- * subquery without rows makes a statement keep its rows, and feature level 6 prevents a pushdown.
+ * subquery without rows makes a statement keep its rows, and a fault point prevents a pushdown.
  */
 #include <criterion/criterion.h>
 #include <stdio.h>
 
-#include "client/common/protocol/level.h"
 #include "node/query/influxql/influxql.h"
 #include "node/query/influxql/output/influxql_text.h"
 #include "tests/support/query_rig.h"
@@ -41,7 +40,7 @@ static enum err watch(void *ctx, struct job_env *env, enum job_next next)
 }
 
 /* The caller frees the text. `format` has a %s after the subquery. */
-static struct outcome run(struct query_rig *rig, const char *format, bool keeps, uint32_t level,
+static struct outcome run(struct query_rig *rig, const char *format, bool keeps, bool pushes,
                           uint64_t limit)
 {
     const char *gap = strstr(format, "%s");
@@ -54,7 +53,7 @@ static struct outcome run(struct query_rig *rig, const char *format, bool keeps,
     (void)snprintf(text, sizeof text, "%.*s%s%s", (int)(gap - format), format,
                    keeps ? ", (SELECT v FROM /^none$/)" : "", gap + 2);
     request.text = slice_from_text(text);
-    query_rig_set_level(rig, level);
+    query_rig_without(pushes ? NULL : "rule.pushdown");
     cr_assert_eq(influxql_new(&request, &job), ERR_OK);
     cr_assert_eq(query_rig_run_with(rig, job, 0, watch, &outcome, &outcome.text), ERR_OK);
     bytes_put_u8(&outcome.text, 0);
@@ -118,8 +117,8 @@ static uint32_t compare_statements(struct query_rig *rig, uint32_t count)
         struct outcome kept, other;
 
         make_statement(text, sizeof text);
-        kept = run(rig, text, true, LEVEL, 0);
-        other = run(rig, text, false, LEVEL, 0);
+        kept = run(rig, text, true, true, 0);
+        other = run(rig, text, false, true, 0);
         cr_assert_str_eq((char *)other.text.data, (char *)kept.text.data, "%s", text);
         cr_assert_eq(kept.computed, 0);
         cr_assert(other.computed == 0 || other.slices == 0, "%s", text);
@@ -160,7 +159,7 @@ Test(influxql_subquery, a_transform_is_pushed_down_only_if_each_group_is_one_ser
         (void)snprintf(text, sizeof text,
                        "SELECT sum(d) FROM (SELECT difference(f) AS d FROM t %s)%%s",
                        groups[i % 4]);
-        outcome = run(rig, text, false, i < 4 ? LEVEL : LEVEL_COMPUTED - 1, 0);
+        outcome = run(rig, text, false, i < 4, 0);
         cr_assert_eq(outcome.computed, i == 2 || i == 3, "%u", i);
         bytes_fini(&outcome.text);
     }
@@ -188,8 +187,8 @@ Test(influxql_subquery, streamed_rows_give_what_kept_rows_would)
                     slice_from_text("t,dc=d0,host=h0 u=9u,late=1u 3300000000000\n"
                                     "t,dc=d0,host=h0 u=1u,late=9u 3400000000000"));
     for (size_t i = 0; i < sizeof statements / sizeof *statements; i++) {
-        struct outcome kept = run(rig, statements[i], true, LEVEL_COMPUTED - 1, 0);
-        struct outcome streamed = run(rig, statements[i], false, LEVEL_COMPUTED - 1, 0);
+        struct outcome kept = run(rig, statements[i], true, false, 0);
+        struct outcome streamed = run(rig, statements[i], false, false, 0);
 
         cr_assert_not_null(strstr((char *)kept.text.data, "values"), "%s", kept.text.data);
         cr_assert_str_eq((char *)streamed.text.data, (char *)kept.text.data, "%s", statements[i]);
@@ -208,8 +207,8 @@ Test(influxql_subquery, streamed_rows_need_not_fit_into_memory)
     struct outcome kept, streamed;
 
     write_rows(rig, HOSTS, 0, 50);
-    kept = run(rig, text, true, LEVEL, SMALL_ACCOUNT);
-    streamed = run(rig, text, false, LEVEL, SMALL_ACCOUNT);
+    kept = run(rig, text, true, true, SMALL_ACCOUNT);
+    streamed = run(rig, text, false, true, SMALL_ACCOUNT);
     cr_assert_not_null(strstr((char *)kept.text.data, "limits.query_bytes"), "%s", kept.text.data);
     cr_assert_not_null(strstr((char *)streamed.text.data, ",420000]"), "%s", streamed.text.data);
     bytes_fini(&kept.text);
@@ -235,7 +234,7 @@ Test(influxql_subquery, rows_come_by_series_only_if_their_order_cannot_show)
 
     write_rows(rig, HOSTS, 0, 5);
     for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
-        struct outcome outcome = run(rig, cases[i].text, false, LEVEL, 0);
+        struct outcome outcome = run(rig, cases[i].text, false, true, 0);
 
         cr_assert_gt(outcome.slices, 0, "%s", cases[i].text);
         cr_assert_eq(outcome.by_series, cases[i].by_series, "%s", cases[i].text);
@@ -271,9 +270,9 @@ Test(influxql_subquery, a_pushdown_can_be_cut_by_any_number_of_tags)
         for (uint32_t i = 1; i < tags; i++)
             size += snprintf(text + size, sizeof text - (size_t)size, ", a%u", i);
         (void)snprintf(text + size, sizeof text - (size_t)size, "%%s");
-        kept = run(rig, text, false, LEVEL_COMPUTED - 1, 0);
+        kept = run(rig, text, false, false, 0);
         request.text = (struct slice){text, (size_t)size};
-        query_rig_set_level(rig, LEVEL);
+        query_rig_without(NULL);
         cr_assert_eq(influxql_new(&request, &job), ERR_OK);
         cr_assert_eq(query_rig_run_with(rig, job, 0, allow_one_group, &cut, &cut.text), ERR_OK);
         bytes_put_u8(&cut.text, 0);

@@ -6,7 +6,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "client/common/protocol/level.h"
 #include "node/query/promql/load/promql_load.h"
 #include "tests/support/query_rig.h"
 #include "tests/support/seed.h"
@@ -14,7 +13,6 @@
 /* A job that runs one load, and keeps a copy of its result. */
 struct loading {
     struct job job;
-    uint32_t level;
     struct promql_load_spec spec;
     struct promql_source source;
     struct promql_load *load;
@@ -36,7 +34,6 @@ static enum err step(struct job *job, struct job_env *env, enum job_next *ret_ne
     struct promql_loaded loaded;
     enum err err;
 
-    env->level = own->level;
     for (uint32_t i = 0; own->has_requested && i < env->request_count; i++) {
         if (env->requests[i].query.field_count > fields_max)
             err_save(&env->requests[i].outcome, err_set(ERR_LIMIT, "too large"));
@@ -67,7 +64,7 @@ static int compare_series(const void *one, const void *other)
 }
 
 static enum err run(struct query_rig *rig, const char *text, struct promql_load_spec spec,
-                    uint32_t level, struct loading *own)
+                    bool pushes, struct loading *own)
 {
     struct selector selector = {0};
     struct bytes out = {0};
@@ -75,13 +72,13 @@ static enum err run(struct query_rig *rig, const char *text, struct promql_load_
     enum err err;
 
     *own = (struct loading){.job = {.step = step, .free = free_load},
-                            .level = level,
                             .spec = spec,
                             .source = {.scope = &scope, .warnings = &own->warnings},
                             .memory.limit = UINT64_MAX};
     (void)snprintf(copy, sizeof copy, "%s", text);
     cr_assert_eq(selector_parse(&selector, &own->memory, copy), ERR_OK);
     own->spec.selector = &selector;
+    query_rig_without(pushes ? NULL : "rule.ranges");
     promql_set_init(&own->set, &own->memory, spec.grid);
     err = query_rig_run(rig, &own->job, 0, &out);
     if (own->set.count > 1)
@@ -241,8 +238,8 @@ Test(promql_load, the_shards_compute_what_follows_from_their_samples)
             write_some(rig, &seed);
         if (round % 80 == 40)
             query_rig_seal(rig);
-        cr_assert_eq(run(rig, selector, spec, LEVEL_RANGES - 1, &plain), ERR_OK);
-        cr_assert_eq(run(rig, selector, spec, LEVEL_RANGES, &pushed), ERR_OK);
+        cr_assert_eq(run(rig, selector, spec, false, &plain), ERR_OK);
+        cr_assert_eq(run(rig, selector, spec, true, &pushed), ERR_OK);
         cr_assert_not(plain.aggregated);
         cr_assert_eq(pushed.aggregated,
                      spec.aggregation != PROMQL_AGG_NONE && spec.aggregation < PROMQL_AGG_TOPK);
@@ -282,10 +279,11 @@ Test(promql_load, fields_that_are_read_together_give_what_each_gives_alone)
             write_some(rig, &seed);
         if (round % 40 == 20)
             query_rig_seal(rig);
-        fields_max = (uint32_t[]){QUERY_FIELDS_MAX, QUERY_FIELDS_MAX, 40, 1}[seed_below(&seed, 4)];
         spec.function = round % 3 == 0 ? PROMQL_FN_NONE : spec.function;
-        cr_assert_eq(run(rig, selector, spec, LEVEL_RANGE_FIELDS - 1, &alone), ERR_OK);
-        cr_assert_eq(run(rig, selector, spec, LEVEL_RANGE_FIELDS, &together), ERR_OK);
+        fields_max = 1;
+        cr_assert_eq(run(rig, selector, spec, true, &alone), ERR_OK);
+        fields_max = seed_below(&seed, 3) > 0 ? QUERY_FIELDS_MAX : 40;
+        cr_assert_eq(run(rig, selector, spec, true, &together), ERR_OK);
         cr_assert_eq(together.set.count, alone.set.count);
         cr_assert_eq(together.warnings.count, alone.warnings.count);
         for (uint32_t i = 0; i < alone.set.count; i++) {
@@ -300,7 +298,7 @@ Test(promql_load, fields_that_are_read_together_give_what_each_gives_alone)
     query_rig_free(rig);
 }
 
-/* Below LEVEL_RANGES, the function sees all samples. */
+/* Without a pushdown, the function sees all samples. */
 Test(promql_load, rows_between_windows_are_not_missed)
 {
     static struct loading plain, pushed;
@@ -327,8 +325,8 @@ Test(promql_load, rows_between_windows_are_not_missed)
 
         if (round == 15)
             query_rig_seal(rig);
-        cr_assert_eq(run(rig, "{__table__='m'}", spec, LEVEL_RANGES - 1, &plain), ERR_OK);
-        cr_assert_eq(run(rig, "{__table__='m'}", spec, LEVEL, &pushed), ERR_OK);
+        cr_assert_eq(run(rig, "{__table__='m'}", spec, false, &plain), ERR_OK);
+        cr_assert_eq(run(rig, "{__table__='m'}", spec, true, &pushed), ERR_OK);
         assert_agrees(&spec, &plain.set, &pushed.set);
         promql_set_fini(&plain.set);
         promql_set_fini(&pushed.set);
@@ -356,17 +354,17 @@ Test(promql_load, metrics_that_may_collide_are_left_to_the_evaluator)
     struct query_rig *rig = rig_of("a_b,k=1 value=1 0\na,k=1 b=2,c=4 0\na,k=2 b=8 0\n");
     struct promql_load_spec spec = sum_at_0;
 
-    cr_assert_eq(run(rig, "a_b", spec, LEVEL, &own), ERR_OK);
+    cr_assert_eq(run(rig, "a_b", spec, true, &own), ERR_OK);
     cr_assert(!own.aggregated && own.set.count == 2 && own.warnings.count == 1);
     cr_assert(own.set.series[0].values[0] == 1 && own.set.series[1].values[0] == 8);
     promql_set_fini(&own.set);
 
-    cr_assert_eq(run(rig, "{__table__='a'}", spec, LEVEL, &own), ERR_OK);
+    cr_assert_eq(run(rig, "{__table__='a'}", spec, true, &own), ERR_OK);
     cr_assert(own.aggregated && own.set.count == 1 && own.set.series[0].values[0] == 14);
     promql_set_fini(&own.set);
 
     spec.function = PROMQL_FN_SUM_OVER_TIME;
-    cr_assert_eq(run(rig, "{__table__='a'}", spec, LEVEL, &own), ERR_OK);
+    cr_assert_eq(run(rig, "{__table__='a'}", spec, true, &own), ERR_OK);
     cr_assert(!own.aggregated && own.set.count == 3);
     promql_set_fini(&own.set);
     query_rig_free(rig);
@@ -379,11 +377,11 @@ Test(promql_load, sums_keep_small_terms_and_means_do_not_overflow)
                                    "m,k=3 a=-1e100,b=1.5e308 0\nm,k=4 a=1,b=1.5e308 0\n");
     struct promql_load_spec spec = sum_at_0;
 
-    cr_assert_eq(run(rig, "m_a", spec, LEVEL, &own), ERR_OK);
+    cr_assert_eq(run(rig, "m_a", spec, true, &own), ERR_OK);
     cr_assert_eq(own.set.series[0].values[0], 2);
     promql_set_fini(&own.set);
     spec.aggregation = PROMQL_AGG_AVG;
-    cr_assert_eq(run(rig, "m_b", spec, LEVEL, &own), ERR_OK);
+    cr_assert_eq(run(rig, "m_b", spec, true, &own), ERR_OK);
     cr_assert_lt(fabs(own.set.series[0].values[0] - 1.5e308), 1e294);
     promql_set_fini(&own.set);
     query_rig_free(rig);
@@ -395,14 +393,14 @@ Test(promql_load, times_beyond_nanoseconds_and_very_many_steps_are_served)
     struct query_rig *rig = rig_of("m value=7 0\n");
     struct promql_load_spec spec = {.grid = {PROMQL_TIME_MAX_MS, 1, 1}, .range_ms = 1000};
 
-    cr_assert_eq(run(rig, "m", spec, LEVEL, &own), ERR_OK);
+    cr_assert_eq(run(rig, "m", spec, true, &own), ERR_OK);
     cr_assert_eq(own.set.count, 0);
     spec.range_ms = 2 * PROMQL_TIME_MAX_MS;
-    cr_assert_eq(run(rig, "m", spec, LEVEL, &own), ERR_OK);
+    cr_assert_eq(run(rig, "m", spec, true, &own), ERR_OK);
     cr_assert_eq(own.set.count, 1);
     promql_set_fini(&own.set);
     spec.grid = (struct promql_grid){0, 1, QUERY_STEPS_MAX + 1};
-    cr_assert_eq(run(rig, "m", spec, LEVEL, &own), ERR_OK);
+    cr_assert_eq(run(rig, "m", spec, true, &own), ERR_OK);
     cr_assert_eq(own.set.series[0].values[QUERY_STEPS_MAX], 7);
     promql_set_fini(&own.set);
     query_rig_free(rig);

@@ -1,7 +1,6 @@
 /* The names of metrics and labels in whole queries, whether the shards compute or send samples. */
 #include <criterion/criterion.h>
 
-#include "client/common/protocol/level.h"
 #include "tests/support/promql_rig.h"
 
 static struct query_rig *rig;
@@ -33,16 +32,16 @@ TestSuite(promql_spelling, .init = set_up, .fini = tear_down);
 /* `warning` is a part of the first one; NULL: there is none. */
 static void expect_warning(const char *text, const char *expected, const char *warning)
 {
-    for (uint32_t level = LEVEL_RANGES - 1; level <= LEVEL_RANGES; level++) {
+    for (int pushes = 0; pushes <= 1; pushes++) {
         struct promql_trial trial = {.text = slice_from_text(text)};
 
-        query_rig_set_level(rig, level);
+        query_rig_without(pushes ? NULL : "rule.ranges");
         cr_assert_eq(promql_rig_run(rig, &trial), ERR_OK, "%s: %s", text, err_detail());
-        cr_expect_str_eq((char *)trial.samples.data, expected, "%s at level %u gave\n%s", text,
-                         level, trial.samples.data);
+        cr_expect_str_eq((char *)trial.samples.data, expected, "%s (pushes: %d) gave\n%s", text,
+                         pushes, trial.samples.data);
         cr_expect(warning == NULL ? trial.warnings.count == 0
                                   : strstr(trial.warnings.texts[0], warning) != NULL,
-                  "%s at level %u: %s", text, level, trial.warnings.texts[0]);
+                  "%s (pushes: %d): %s", text, pushes, trial.warnings.texts[0]);
         bytes_fini(&trial.samples);
     }
 }
@@ -190,7 +189,6 @@ Test(promql_spelling, series_that_hide_each_other_cause_a_warning)
     bool has_warned = false;
 
     query_rig_write(rig, "d", slice_from_text("same,a.b=1 v=1 0\nsame,a-b=1 v=1 0\n"));
-    query_rig_set_level(rig, LEVEL_RANGES);
     cr_assert_eq(promql_rig_run(rig, &trial), ERR_OK, "%s", err_detail());
     cr_assert_str_eq((char *)trial.samples.data, "0 {__name__=\"same_v\", a_b=\"1\"} 1\n", "%s",
                      trial.samples.data);
