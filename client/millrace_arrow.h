@@ -22,8 +22,8 @@
  * QUERIES   A client has one query in flight. Starting another one, or closing the client, ends it:
  *           reading rows that had not arrived by then fails with MILLRACE_CANCELED.
  * FAILOVER  A query is retried at another node if it changes nothing and no rows have arrived.
- *           A single SELECT of raw rows also resumes after its last row, if its
- *           node fails or its reader pauses for long. docs/write/c-library.md has the details.
+ *           A single SELECT of raw rows also resumes after its last row, if its node fails or its
+ *           reader pauses for long. docs/write/c-library.md has the details.
  * ERRORS    After any failed call of this header, millrace_last_error(NULL) on the same thread says
  *           why.
  * THREADS   Using or releasing a cursor or a stream counts as using its client, until the
@@ -96,7 +96,7 @@ struct millrace_text_options {
 };
 
 /** Return the highest feature level that the site has reported to this client, which nodes do when
- * it connects to them.  */
+ * it connects to them. */
 MILLRACE_API uint32_t millrace_feature_level(const struct millrace *m);
 
 /**

@@ -6,8 +6,8 @@
 struct sources {
     const char *host;
     struct gateway_report *report;
-    bool
-        is_local; /* The example is the first source that only this machine can run, or else the first. */
+    /* The example is the first source that only this machine can run, or else the first. */
+    bool is_local;
 };
 
 static void add(struct sources *sources, const char *kind, const char *name, const char *database,

@@ -2,9 +2,9 @@
  * client_config.h - reads and changes the site's documents, for the CLI and the gateway. It is not
  * part of libmillrace's interface.
  *
- * Errors   Those of the meta leader: ERR_DENIED; 
- *          ERR_INVALID, ERR_TOO_LARGE and ERR_LIMIT for a document. After ERR_TIMEOUT, a change may
- *          or may not have been committed, and it is safe to send it again.
+ * Errors   Those of the meta leader: ERR_DENIED; ERR_INVALID, ERR_TOO_LARGE and ERR_LIMIT for a
+ *          document. After ERR_TIMEOUT, a change may or may not have been committed, and it is safe
+ *          to send it again.
  * Thread   The client's.
  */
 #ifndef CLIENT_LIB_CLIENT_CONFIG_H
@@ -29,8 +29,7 @@ MUST_CHECK enum err client_config_center(struct millrace *m, const char *uplink,
 /** Find out whether a gateway is polling for stored uplinks. */
 MUST_CHECK enum err client_config_has_gateway(struct millrace *m, bool *ret_runs);
 
-/** For a gateway: send CONFIG_FLOWS or CONFIG_SAVE_FILES, and append the response
- * to `plan`. */
+/** For a gateway: send CONFIG_FLOWS or CONFIG_SAVE_FILES, and append the response to `plan`. */
 MUST_CHECK enum err client_config_report(struct millrace *m, enum config_op op, struct slice report,
                                          struct bytes *plan);
 

@@ -9,7 +9,7 @@
 #include "client/millrace.h"
 
 /** Delete rows as millrace_delete() does, but only at this site: no uplink forwards the delete, and
- * no rollup changes.  */
+ * no rollup changes. */
 enum millrace_code client_delete_local(struct millrace *m, const char *table,
                                        const struct millrace_condition *where, size_t where_count,
                                        int64_t from_ns, int64_t to_ns);

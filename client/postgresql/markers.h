@@ -15,7 +15,7 @@
  * Returns (stamp, place, tags) for the markers in [since, until), and for the last one of a series
  * in [oldest, since) if no reading follows it there. `place` is the time in nanoseconds, and `tags`
  * has the values of the columns `tag_names`. Series may be left out if a tag differs from its
- * element of `wanted`, unless that is null. 
+ * element of `wanted`, unless that is null.
  */
 Datum markers_list(FunctionCallInfo fcinfo);
 

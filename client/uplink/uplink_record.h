@@ -72,8 +72,8 @@ void uplink_record_write(const struct uplink_record *record, struct bytes *out);
  * other. */
 void uplink_record_exempt(struct uplink_guard *guard, int64_t from_ns, int64_t to_ns);
 
-/** Send a request to the registry of the client's site, and replace `response`. Errors:
- * those of the node; ERR_TIMEOUT. */
+/** Send a request to the registry of the client's site, and replace `response`. Errors: those of
+ * the node; ERR_TIMEOUT. */
 MUST_CHECK enum err uplink_record_call(struct millrace *m, const struct registry_request *request,
                                        struct bytes *response);
 

@@ -20,6 +20,7 @@ enum err old_level_check(const struct node *node)
 {
     if (node_level(node) >= LEVEL_OLDEST)
         return ERR_OK;
-    return err_set(ERR_UNAVAILABLE, "the site is at feature level %u, but serves only from %d on: %s",
+    return err_set(ERR_UNAVAILABLE,
+                   "the site is at feature level %u, but serves only from %d on: %s",
                    node_level(node), (int)LEVEL_OLDEST, remedy(&node->old_level));
 }

@@ -3,7 +3,7 @@
  *
  * That is so in the first moments of a new site, and when a site with older data starts. The node
  * applies and saves its logs by the rules of the old level, so the old release can still read its
- * files. It is not ready, and proposes nothing but what node/cluster/meta/meta_rise.c needs to
+ * files. It is not ready, and proposes nothing but what node/cluster/meta/meta_level.c needs to
  * leave that level. Queries work, so that a database which is in the way can be exported.
  *
  * Thread   Any. Only worker 0 writes the structure.
@@ -13,6 +13,7 @@
 
 #include <stdatomic.h>
 #include <stdbool.h>
+#include <stdint.h>
 
 #include "storage/base/attrs.h"
 #include "storage/base/err.h"
@@ -26,6 +27,7 @@ struct old_level {
     atomic_bool is_refused;
     /* Users have a database with the name of the audit trail (gate_audit.h). */
     atomic_bool has_name_conflict;
+    uint64_t request_ms; /* When the leader may be sent the next request to finalize. */
 };
 
 /** ERR_UNAVAILABLE, with the remedy: this node has not saved LEVEL_OLDEST yet. */

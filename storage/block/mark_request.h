@@ -20,13 +20,11 @@
  *           succeeds without a log write, whatever its version, so a retry is safe.
  * OLD LOGS  A logged MARK_SET without `knows_removals` keeps `wants_pruning`. If it advances the
  *           mark, rows were sent ahead of the removals, so those are moved to `overflow`.
- * ROLLUPS   A MARK_ROLLUP is listed with an `expires_ms` of 0 while the shard
- *           waits for a round. A MARK_REPORT for it announces a drop, and gets ERR_BUSY until all
- *           windows are computed.
- * ERRORS     ERR_LIMIT: too many marks; ERR_NOT_FOUND:
- *           the database was dropped; ERR_INVALID: also for an index that the log has not reached;
- *           ERR_DENIED: all need the reader role for the database, and enum mark_kind names more;
- *           or the mark belongs to another client.
+ * ROLLUPS   A MARK_ROLLUP is listed with an `expires_ms` of 0 while the shard waits for a round. A
+ *           MARK_REPORT for it announces a drop, and gets ERR_BUSY until all windows are computed.
+ * ERRORS    ERR_LIMIT: too many marks; ERR_NOT_FOUND: the database was dropped; ERR_INVALID: also
+ *           for an index that the log has not reached; ERR_DENIED: all need the reader role for the
+ *           database, and enum mark_kind names more; or the mark belongs to another client.
  *
  *     request    u32 shard | u8 op | by op: mark (mark.h), or key | two u64, or report
  *                the op has 128 added if it knows removals

@@ -38,12 +38,11 @@ enum payload_type_match payload_type_match(struct line_field *field, enum field_
 bool payload_type_is_open(const struct line_field *field);
 bool payload_type_is_tentative(const struct line_field *field);
 
-/** Learn the types of those of these fields that exist.  */
+/** Learn the types of those of these fields that exist. */
 typedef enum err (*payload_type_look_up_fn)(void *ctx, const struct slice *fields, uint32_t count);
 
 /**
- * Before a row is written, move its tentative values away from fields that do not exist. If the
- * site cannot tell, they stay, since a field that exists must go on getting its values.
+ * Before a row is written, move its tentative values away from fields that do not exist.
  *
  * Errors  Those of `look_up`; ERR_NO_MEMORY.
  */

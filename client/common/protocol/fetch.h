@@ -46,8 +46,8 @@ enum {
      * asker's start; size and length: FETCH_KNOWN_SIZE; hash: 0. */
     FETCH_KIND_KNOWN = 6,
     FETCH_KNOWN_SIZE = 16,
-    /* For a backup. As FETCH_KIND_STATE with a snapshot that covers the log index
-     * in `number`. The leader seals if necessary, and responds with ERR_BUSY meanwhile. */
+    /* For a backup. As FETCH_KIND_STATE with a snapshot that covers the log index in `number`. The
+     * leader seals if necessary, and responds with ERR_BUSY meanwhile. */
     FETCH_KIND_SEALED = 7,
     FETCH_CONFIGURATION_MAX = 64 * 1024, /* Limit for the bytes of a configuration in a snapshot. */
 };

@@ -13,8 +13,8 @@
  *             an earlier leader granted was requested before the next one was elected.
  * RELEASE     A release that a later request of its holder has overtaken is ignored.
  * SCOPES      Leases of one name are separate if their scopes differ. A lease without a scope
- *             excludes all of its name. But any writer may request it,
- *             so it yields: it is not renewed while another holder has or awaits one with a scope.
+ *             excludes all of its name. But any writer may request it, so it yields: it is not
+ *             renewed while another holder has or awaits one with a scope.
  * Thread      One at a time. It reads no clock: `now_ns` is the caller's steady clock, read for
  *             this call.
  */

@@ -5,7 +5,7 @@
  *    FRAME_LEASE_OK   i64 the site's time, u16 count, then for each lease: u8 verdict
  *
  * A lease with a *scope* has 0x80 added to its op, and the strings machine and database after its
- * name. 
+ * name.
  *
  * Thread   Any.
  */

@@ -10,8 +10,7 @@
  *     REGISTRY_SHARE      the center   id                       u64 id
  *     REGISTRY_DISMISS    the center   id                       u64 id
  *
- *  The layouts are in
- * docs/internals/protocol.md.
+ * The layouts are in docs/internals/protocol.md.
  *
  * Memory   Decoded structures borrow from the bytes, which are untrusted.
  * Thread   Any.

@@ -12,8 +12,7 @@
  * and possibly others (struct query_changes). It can be resumed at any place and at any later time,
  * whichever replica leads then. Reads are linearizable.
  *
- * Errors   Those of a query. A call retries through
- *          changes of leader until its timeout.
+ * Errors   Those of a query. A call retries through changes of leader until its timeout.
  * Thread   The one that uses the struct millrace. All calls block.
  */
 #ifndef CLIENT_LIB_CHANGES_CHANGES_READER_H

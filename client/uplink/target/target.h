@@ -228,7 +228,7 @@ MUST_CHECK enum err target_queries(struct target *target, const struct query *qu
                                    uint32_t count, struct millrace_result *results);
 
 /** Send a REGISTRY_CLAIM (registry_wire.h), connecting if necessary. `response` is replaced, and
- * *ret_source borrows from it.  */
+ * *ret_source borrows from it. */
 MUST_CHECK enum err target_register(struct target *target, const struct registry_request *request,
                                     struct bytes *response, struct registry_source *ret_source);
 

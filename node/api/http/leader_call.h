@@ -41,7 +41,7 @@ MUST_CHECK enum err leader_call_send(struct leader_call *call, struct job_env *e
 
 /** Send a FRAME_CONFIG in the name of the job's client. The leader checks the permission for all
  * but a read, which is always privileged: the job chooses its prefix, and filters the result.
- *  ERR_NO_MEMORY. */
+ * ERR_NO_MEMORY. */
 MUST_CHECK enum err leader_call_config(struct leader_call *call, struct job_env *env,
                                        const struct config_request *request,
                                        enum job_next *ret_next);

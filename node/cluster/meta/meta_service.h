@@ -28,9 +28,9 @@
 
 struct meta_service {
     uint16_t frame; /* The type of the requests that it serves; 0: none. */
-    /* Serve a request on the leader. The response's payload goes to
-     * `request->answer`. Return the result of meta_service_commit() or meta_service_confirm(), or
-     * an error for the client. Clients retry after ERR_BUSY and ERR_UNAVAILABLE. */
+    /* Serve a request on the leader. The response's payload goes to `request->answer`. Return the
+     * result of meta_service_commit() or meta_service_confirm(), or an error for the client.
+     * Clients retry after ERR_BUSY and ERR_UNAVAILABLE. */
     enum err (*serve)(struct meta_service *service, const struct service_call *call,
                       struct order_request *request);
     /* On every node: the documents may have changed, by an entry or a snapshot. May be NULL. */

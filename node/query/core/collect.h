@@ -8,8 +8,7 @@
  * All functions of a job share one read. Normally the shards send parts of a summary (summary.h).
  * The job reads sorted rows instead, and holds only the windows of one run at a time:
  *
- * -  for a table of several databases, and for more auxiliary fields than a
- *    query can list;
+ * -  for a table of several databases, and for more auxiliary fields than a query can list;
  * -  for an integral, once the series of a group have turned out to share some time, or a
  *    shard has found a staleness marker;
  * -  for first and last without windows, which need only a few rows of each group.

@@ -6,9 +6,9 @@
  * of the table are requested first.
  *
  * Each query has to find its field among all those of the table, so one query for each would take
- * quadratic time. A query that is not a list therefore has a *run* of
- * entries, which differ only in field and name, and share their names with no other entry. If a run
- * exceeds a limit, it is requested again in shorter runs.
+ * quadratic time. A query that is not a list therefore has a *run* of entries, which differ only in
+ * field and name, and share their names with no other entry. If a run exceeds a limit, it is
+ * requested again in shorter runs.
  *
  * Memory   The job's account.
  * Thread   The job's.

@@ -15,7 +15,7 @@
 #include "node/query/influxql/plan/influxql_job.h"
 
 /** Create the job; this is an influxql_job_cb. The schema must have been fetched with the
- * continuous queries.  */
+ * continuous queries. */
 MUST_CHECK enum err influxql_continuous_new(const struct influxql_job *with, struct job **ret_job);
 
 #endif

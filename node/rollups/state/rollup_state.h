@@ -15,8 +15,8 @@
  *         version 2: u64 lost windows | i64 from, i64 to of them
  *         u16 ranges | each: i64 from, i64 to
  *
- * Only version 2 is written. The shards read its head to find out when they
- * may remove rows (shard_rollups.c).
+ * Only version 2 is written. The shards read its head to find out when they may remove rows
+ * (shard_rollups.c).
  *
  * Thread   Any.
  */

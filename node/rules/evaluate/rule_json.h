@@ -24,10 +24,9 @@ enum rule_json_flag {
     RULE_JSON_NO_RECORDING = 2,
     RULE_JSON_NO_ALERTING = 4,
     RULE_JSON_EXCLUDE_ALERTS = 8,
-    /*  The rest of the request is ignored, and the response is not JSON. It
-     * has the number of webhooks and Alertmanagers as a u8, and then three strings for each alarm
-     * that has a document of its own: its name, its database, and its state as the members of a
-     * JSON object. */
+    /* The rest of the request is ignored, and the response is not JSON. It has the number of
+     * webhooks and Alertmanagers as a u8, and then three strings for each alarm that has a document
+     * of its own: its name, its database, and its state as the members of a JSON object. */
     RULE_JSON_ALARMS = 16,
 };
 

@@ -30,9 +30,9 @@ MUST_CHECK enum err config_gateways_serve(const struct worker *worker, struct sl
 typedef void (*config_gateways_flow_fn)(void *ctx, uint64_t process, const struct flow *flow);
 
 /** On the meta leader, pass each record of each gateway that reports to `take`, with its ages as of
- * now. Several gateways may report the same flow. Further
- * records of the kind FLOW_GATEWAY tell of running and stopped gateways, denied clients and broken
- * monitoring. Call it once a second on every node, since it also notices a new leader. */
+ * now. Several gateways may report the same flow. Further records of the kind FLOW_GATEWAY tell of
+ * running and stopped gateways, denied clients and broken monitoring. Call it once a second on
+ * every node, since it also notices a new leader. */
 void config_gateways_flows(const struct worker *worker, config_gateways_flow_fn take, void *ctx);
 
 /** The machine of the gateway with this ID, borrowed until the next report. NULL: there is none. */

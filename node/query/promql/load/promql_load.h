@@ -6,9 +6,9 @@
  * other. The source looks up the schema at most twice, because each JOB_LOOKUP restarts the clock
  * of limits.query_time.
  *
- * For more than QUERY_STEPS_MAX steps, the shards send their samples
- * instead, and the load computes the function series by series. The results are the same. It
- * also turns to the samples if two fields have the same series.
+ * For more than QUERY_STEPS_MAX steps, the shards send their samples instead, and the load computes
+ * the function series by series. The results are the same. It also turns to the samples if two
+ * fields have the same series.
  *
  * Memory   The job's account.
  * Thread   The job's.

@@ -10,11 +10,6 @@
 #define NODE(number, more) \
     "{\"server\": " #number ", \"nodes\": [1, 2, 3], \"shards\": [{\"leader\": 2}]" more "}"
 #define GOOD ", \"caught_up\": true"
-/* The leader of a site of the first release, which alone knows how far the others are. */
-#define OLD_LEADER(lag)                                                                          \
-    "{\"server\": 2, \"nodes\": [1, 2, 3], \"shards\": [{\"leader\": 2, \"replicas\": ["         \
-    "{\"server\": 1, \"online\": true, \"lag\": 0}, {\"server\": 2, \"online\": true, \"lag\": " \
-    "0}, {\"server\": 3, \"online\": true, \"lag\": " #lag "}]}]}"
 
 static void expect(const char *nodes, bool ok, const char *reason)
 {
@@ -45,12 +40,6 @@ Test(cli_cluster_check, needs_a_majority_of_whole_replicas_without_any_one_node)
            false, "1 of 1");
     expect("{\"server\": 1, \"nodes\": [1], \"shards\": [{\"leader\": 0}], \"caught_up\": true}",
            false, "no leader");
-}
-
-Test(cli_cluster_check, asks_the_leader_about_nodes_of_the_first_release)
-{
-    expect(NODE(1, "") "," OLD_LEADER(3) "," NODE(3, ""), true, NULL);
-    expect(NODE(1, "") "," OLD_LEADER(300) "," NODE(3, ""), false, "2 of 3");
 }
 
 /* A node of a site of five, whose only shard is on nodes 1 to 3. */

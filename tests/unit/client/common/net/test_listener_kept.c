@@ -125,25 +125,3 @@ Test(listener_kept, shares_a_port_with_sockets_that_were_left_to_it_and_with_no_
     turn();
     cr_assert_eq(uv_loop_close(&loop), 0);
 }
-
-Test(listener_kept, takes_a_port_on_which_connections_of_the_first_release_linger)
-{
-    struct sockaddr_in address = {.sin_family = AF_INET, .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
-    struct listener listener = {0};
-    int old = socket(AF_INET, SOCK_STREAM, 0), on = 1, client;
-    uint16_t port;
-
-    cr_assert_eq(uv_loop_init(&loop), 0);
-    cr_assert_eq(setsockopt(old, SOL_SOCKET, SO_REUSEPORT, &on, sizeof on), 0);
-    cr_assert_eq(bind(old, (struct sockaddr *)&address, sizeof address), 0);
-    cr_assert_eq(listen(old, 1), 0);
-    port = listener_kept_port(old);
-    client = connect_to(port);
-    cr_assert_eq(close(accept(old, NULL, NULL)), 0);
-    (void)close(client);
-    (void)close(old);
-    open_on(&listener, port);
-    cr_assert(listener_close(&listener, closed));
-    turn();
-    cr_assert_eq(uv_loop_close(&loop), 0);
-}

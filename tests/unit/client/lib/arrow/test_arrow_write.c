@@ -144,7 +144,8 @@ static void expect_write(enum millrace_code code, uint64_t rows, const char *err
     struct millrace_layout layout = {.size = sizeof layout, .table = "t"};
     uint64_t taken;
 
-    cr_assert_eq(millrace_write_arrow(NULL, &layout, &stream, &taken), code, "%s", err_detail());
+    cr_assert_eq(millrace_write_arrow(&(struct millrace){0}, &layout, &stream, &taken), code, "%s",
+                 err_detail());
     cr_assert_eq(taken, rows);
     cr_assert_eq(unreleased, 0);
     cr_assert(error == NULL || strstr(err_detail(), error) != NULL, "%s", err_detail());

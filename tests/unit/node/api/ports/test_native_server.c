@@ -721,8 +721,11 @@ Test(native, keeps_what_a_write_needs_until_it_has_ended)
 
 static void ask_query(uint64_t number)
 {
-    const struct query query = {
-        .database = "db", .table = "t", .from_ns = INT64_MIN, .to_ns = INT64_MAX};
+    const struct query query = {.consistency = QUERY_ANY,
+                                .database = "db",
+                                .table = "t",
+                                .from_ns = INT64_MIN,
+                                .to_ns = INT64_MAX};
     struct bytes bytes = {0};
 
     message_put_query(&query, 0, 100, &bytes);

@@ -16,7 +16,6 @@
 #include "node/cluster/health/address_watch.h"
 #include "node/cluster/health/trust.h"
 #include "node/cluster/meta/meta_internal.h"
-#include "node/cluster/routing/router.h"
 
 #define HOUR_NS UINT64_C(3600000000000)
 
@@ -182,21 +181,6 @@ void router_answer(struct worker *worker, struct route *route)
 {
     (void)worker;
     route->done(route);
-}
-
-static enum err leader_says = ERR_UNAVAILABLE; /* Its response to the orders of this node. */
-static unsigned orders_sent;
-
-void router_order(struct worker *worker, struct order_request *request)
-{
-    orders_sent++;
-    request->route.answer.code = leader_says;
-    router_answer(worker, &request->route);
-}
-
-void router_free_order(struct order_request *request)
-{
-    free(request);
 }
 
 void router_fail(struct worker *worker, struct route *route, enum err code, uint32_t retry_ms)

@@ -3,6 +3,7 @@
  * counts once it is saved in a file that the release before refuses.
  */
 #include "client/common/protocol/level.h"
+#include "storage/base/audit_key.h"
 #include "tests/unit/node/cluster/meta/meta_fake.h"
 
 #define DAY_MS (UINT64_C(24) * 3600 * 1000)
@@ -193,16 +194,61 @@ Test(meta_level, never_falls_and_never_passes_what_this_program_speaks)
     close_meta();
 }
 
+static void open_old_site(void)
+{
+    open_site();
+    workers[0].access_current = true;
+    spoken[2] = LEVEL;
+    spoken[3] = 0;
+}
+
+static uint32_t level_after_a_second(void)
+{
+    meta_level_tick(meta, now_ms += 1000);
+    apply_all();
+    return meta_state(meta)->level;
+}
+
+Test(meta_level, a_leader_raises_the_level_once_without_waiting_for_all_nodes,
+     .init = open_old_site, .fini = close_meta)
+{
+    workers[0].access_current = false;
+    cr_assert_eq(level_after_a_second(), LEVEL_FIRST, "its log may have a higher one");
+    workers[0].access_current = true;
+    cr_assert_eq(level_after_a_second(), LEVEL_OLDEST);
+    cr_assert_eq(level_after_a_second(), LEVEL_OLDEST);
+    cr_assert_eq(proposed_count, 1);
+}
+
+Test(meta_level, only_a_database_with_the_name_of_the_audit_trail_can_be_dropped_before,
+     .init = open_old_site, .fini = close_meta)
+{
+    cr_assert_eq(schema_map_add_database(&meta->state.map, slice_from_text(AUDIT_KEY_STORAGE)),
+                 ERR_OK);
+    change(DATABASE_CREATE, "plant", 0);
+    serves = false;
+    cr_assert_eq(level_after_a_second(), LEVEL_FIRST);
+    cr_assert(node.old_level.has_name_conflict);
+    change(DATABASE_DROP, "plant", 0);
+    cr_assert_eq(last_code, ERR_UNAVAILABLE);
+    change(DATABASE_ALTER, AUDIT_KEY_STORAGE, HOUR_NS);
+    cr_assert_eq(last_code, ERR_UNAVAILABLE);
+    change(DATABASE_DROP, AUDIT_KEY_STORAGE, 0);
+    cr_assert_eq(last_code, ERR_OK, "%s", last_text);
+    cr_assert_eq(level_after_a_second(), LEVEL_OLDEST);
+    cr_assert_not(node.old_level.has_name_conflict);
+}
+
 /* Later entries name the version of the documents as their base. */
 Test(meta_level, level_10_gives_a_site_with_databases_the_document_that_each_release_creates)
 {
-    uint64_t index;
-
     open_site();
     change(DATABASE_CREATE, "plant", 0);
-    cr_assert_eq(meta_level_propose(meta, LEVEL_FORGETTING, &index), ERR_OK);
-    cr_assert_eq(meta_level_propose(meta, LEVEL, &index), ERR_OK);
-    apply_all();
+    for (uint32_t level = LEVEL_FORGETTING; level <= LEVEL; level++) {
+        spoken[2] = spoken[3] = level;
+        finalize();
+        apply_all();
+    }
     cr_assert_eq(meta_state(meta)->documents.version, 1);
     close_meta();
 }

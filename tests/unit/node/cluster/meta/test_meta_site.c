@@ -70,6 +70,8 @@ static void remove_third(uint32_t flags)
     request->frame = FRAME_CHANGE;
     site_change_put(&change, &request->message);
     last_code = ERR_END;
+    for (uint32_t at = 1; at < 3; at++) /* The peers respond to the probe. */
+        node.members.list[at].health.probed_ms = now_ms;
     meta_order(meta, request);
 }
 

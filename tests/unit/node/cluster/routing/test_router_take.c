@@ -149,19 +149,11 @@ static struct answer refusal(enum err code, uint32_t reason, const char *text)
     return route.answer;
 }
 
-Test(router_take, which_database_is_full_is_told_by_a_code_or_an_old_text)
+Test(router_take, which_database_is_full_is_told_by_a_code)
 {
-    static const char text[] =
-        "database \"a \"b\"\" takes no new series: shard 0 has its part of it";
-    struct answer answer = refusal(ERR_LIMIT, REASON_DATABASE_FULL, text);
+    struct answer answer = refusal(ERR_LIMIT, REASON_DATABASE_FULL, "it takes no new series");
 
     cr_assert(answer.reason == REASON_DATABASE_FULL && answer.about == 5);
-    answer = refusal(ERR_LIMIT, REASON_NONE, text);
-    cr_assert(answer.reason == REASON_DATABASE_FULL && answer.about == key_hash("a \"b\"", 5));
-    cr_assert_eq(refusal(ERR_LIMIT, REASON_NONE, "shard 3 takes no new series").reason,
-                 REASON_NONE);
-    cr_assert_eq(refusal(ERR_LIMIT, REASON_NONE, "database \"cut in a lo").reason, REASON_NONE);
-    cr_assert_eq(refusal(ERR_TOO_OLD, REASON_NONE, text).reason, REASON_NONE);
 }
 
 /* Behind a shorter request there is no room for ids. */

@@ -138,6 +138,7 @@ static atomic_bool takes_writes[2];
 static struct node node = {.options.storage.series_max = 1000,
                            .options.storage.head_bytes_max = 1 << 30,
                            .server = 1,
+                           .level = LEVEL,
                            .shards = SHARDS,
                            .groups = 2,
                            .worker_count = 1,

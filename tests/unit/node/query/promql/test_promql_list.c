@@ -145,9 +145,9 @@ static json_t *data_of(struct query_rig *rig, const struct promql_list *list)
     return data;
 }
 
-/* Whether `listed` has exactly the values of the label `name` in `series`, or without a name, their
- * labels. */
-static bool follows_from(json_t *listed, json_t *series, const char *name)
+/* Whether `listed` has the values of the label `name` in `series`, or without a name, their labels.
+ * A list without selectors comes from the indexes, and may have those of other times too. */
+static bool follows_from(json_t *listed, json_t *series, const char *name, bool is_exact)
 {
     json_t *expected = json_object(), *value;
     const char *label;
@@ -161,9 +161,10 @@ static bool follows_from(json_t *listed, json_t *series, const char *name)
                                 value);
         }
     }
-    follows = json_array_size(listed) == json_object_size(expected);
+    follows = !is_exact || json_array_size(listed) == json_object_size(expected);
     for (size_t at = 0; at < json_array_size(listed); at++)
-        follows &= json_object_get(expected, json_string_value(json_array_get(listed, at))) != NULL;
+        (void)json_object_del(expected, json_string_value(json_array_get(listed, at)));
+    follows &= json_object_size(expected) == 0;
     json_decref(expected);
     return follows;
 }
@@ -200,7 +201,7 @@ Test(promql_list, shortcuts_through_the_indexes_do_not_change_a_list)
         list.limit = 1000000;
         sampled = data_of(rig, &list);
         cr_assert(json_equal(series, sampled), "round %d", round);
-        cr_assert(follows_from(listed, sampled, name), "round %d", round);
+        cr_assert(follows_from(listed, sampled, name, selector[0] != '\0'), "round %d", round);
         json_decref(listed);
         json_decref(series);
         json_decref(sampled);
