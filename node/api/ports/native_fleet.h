@@ -3,7 +3,7 @@
  * (client/common/protocol/fleet_wire.h).
  *
  * A connection stands for the source that the registry has granted it last, so a site can report
- * only for itself. Any frame proves that it is alive, and an idle uplink of any release pings. So
+ * only for itself. Any frame proves that it is alive, and an idle uplink pings. So
  * contact costs the link nothing, and the uplink never waits for the meta leader.
  *
  * LIMITS   Each worker sends one request every two seconds, with at most 1 MiB of summaries. A
