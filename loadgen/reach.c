@@ -23,16 +23,13 @@ static bool responds(const char *host, uint16_t port, const json_t *known)
     struct millrace_options options = {.nodes = address, .timeout_ms = PROBE_MS};
     struct millrace *probe = NULL;
     json_t *status = NULL;
-    char *text = NULL;
     bool is_same;
 
     (void)snprintf(address, sizeof address, strchr(host, ':') ? "[%s]:%u" : "%s:%u", host, port);
-    if (millrace_open(&options, &probe) == MILLRACE_OK &&
-        millrace_status(probe, 0, &text) == MILLRACE_OK)
-        status = json_loads(text, 0, NULL);
+    if (millrace_open(&options, &probe) == MILLRACE_OK)
+        (void)client_status(probe, false, &status);
     is_same = status != NULL && strcmp(site_id_of(status), site_id_of(known)) == 0;
     json_decref(status);
-    free(text);
     (void)millrace_close(probe);
     return is_same;
 }

@@ -74,7 +74,7 @@ static void *create(const struct gateway_host *host)
 static void stop(struct gateway_backup *self)
 {
     gateway_thread_stop(&self->thread);
-    site_key_wipe(&self->files);
+    bytes_wipe(&self->files);
 }
 
 /* The sources work without a copy, so a failure is only a warning. */
@@ -171,6 +171,6 @@ enum err gateway_backup_restore(const char *path, const char *client)
         err = gateway_files_unpack(bytes_text(&files), path, status.st_gid, stdout);
     if (err == ERR_OK)
         puts("To collect again, run: sudo systemctl reload millrace-gateway");
-    site_key_wipe(&files);
+    bytes_wipe(&files);
     return err;
 }

@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "client/lib/client.h"
 #include "client/lib/client_policy.h"
 #include "client/uplink/send/uplink_audit.h"
 #include "client/uplink/send/uplink_site.h"
@@ -379,12 +380,11 @@ static void report_to_center(struct gateway_uplink *uplink, bool can_read_site)
 {
     struct bytes report = {0};
     json_t *status = NULL;
-    char *text = NULL;
 
     if (clk_now_ns() < uplink->report_ns || !target_site_takes_reports(uplink->target))
         return;
-    if (can_read_site && millrace_status(uplink->site.m, 0, &text) == MILLRACE_OK)
-        status = json_loads(text, 0, NULL);
+    if (can_read_site)
+        (void)client_status(uplink->site.m, false, &status);
     if (uplink_report_next(&uplink->report, uplink->config, uplink->site.storage.text, status,
                            clk_now_ns() / MS(1), &report) &&
         !report.failed)
@@ -392,7 +392,6 @@ static void report_to_center(struct gateway_uplink *uplink, bool can_read_site)
     uplink->report_ns = clk_now_ns() + MS(UPLINK_REPORT_POLL_MS);
     bytes_fini(&report);
     json_decref(status);
-    free(text);
 }
 
 /* Each claim is a contact, so the center would see no fault in an uplink that fails right after

@@ -32,11 +32,13 @@ struct call {
     struct continuity *continuity;
     /* Takes one whole answer, but never an ERROR frame. Returns ERR_OK if more is to come, ERR_END
      * after the last one. ERR_NOT_LEADER, ERR_UNAVAILABLE and ERR_BUSY ask again; any other error
-     * ends the call. */
+     * ends the call. NULL: the one answer is a frame of the next type after `type`. */
     enum err (*on_answer)(void *ctx, uint16_t type, const uint8_t *payload, size_t size);
     /* Forget the answers so far, since the call is sent again. NULL: there is nothing to forget. */
     void (*on_restart)(void *ctx);
     void *ctx;
+    /* Borrowed. Without `on_answer`, the answer's payload is appended here, unless it is NULL. */
+    struct bytes *response;
 
     /* For the I/O thread alone. */
     struct call *next;

@@ -69,8 +69,13 @@ enum millrace_code client_open_messages(const struct millrace_options *options,
 /** Keep this thread's error detail for millrace_last_error(). Returns the code. */
 enum millrace_code client_fail(struct millrace *m, enum err err);
 
-/** Send a frame, and wait for one of the next type. Frees the payload. Errors: the node's. */
-MUST_CHECK enum err client_order(struct millrace *m, uint16_t type, struct bytes *payload);
+/** Send a frame, and wait for one of the next type, whose payload is appended to `response` unless
+ * that is NULL. Frees `payload`. Errors: the node's. */
+MUST_CHECK enum err client_order(struct millrace *m, uint16_t type, struct bytes *payload,
+                                 struct bytes *response);
+struct json_t;
+/** As millrace_status(), but parsed. The caller owns the result. */
+enum millrace_code client_status(struct millrace *m, bool all, struct json_t **ret_status);
 
 /** As millrace_drain(), but the drain outlasts a restart. For the CLI; not in libmillrace. */
 enum millrace_code client_order_lasting_drain(struct millrace *m);

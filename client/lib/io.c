@@ -135,23 +135,11 @@ uint32_t io_shards(struct io *io)
     return shards;
 }
 
-/* The thread has taken the topology by now. */
-static enum err on_topology(void *ctx, uint16_t type, const uint8_t *payload, size_t size)
-{
-    (void)ctx;
-    (void)type;
-    (void)payload;
-    (void)size;
-    return ERR_END;
-}
-
 void io_topology(struct io *io, struct message_topology *ret_topology)
 {
-    struct call call = {.type = FRAME_TOPOLOGY,
-                        .once = true,
-                        .timeout_ns = TOPOLOGY_WAIT_NS,
-                        .on_answer = on_topology};
+    struct call call = {.type = FRAME_TOPOLOGY, .once = true, .timeout_ns = TOPOLOGY_WAIT_NS};
 
+    /* The I/O thread takes the topology before it ends the call. */
     (void)(io_call(io, &call, 1) == ERR_OK);
     pthread_mutex_lock(&io->mutex);
     *ret_topology = io->topology;

@@ -9,16 +9,6 @@ void mark_call_fini(struct mark_reply *reply)
     *reply = (struct mark_reply){0};
 }
 
-static enum err on_response(void *ctx, uint16_t type, const uint8_t *payload, size_t size)
-{
-    struct bytes *bytes = ctx;
-
-    if (type != FRAME_MARK_OK)
-        return err_set(ERR_INVALID, "unexpected response of type %u to MARK", (unsigned)type);
-    bytes_put(bytes, payload, size);
-    return ERR_END;
-}
-
 /* Decode the response. The key is copied after it, because the request's own key may borrow from
  * the previous reply, which is about to be freed. */
 static enum err read_reply(struct mark_key key, struct mark_reply *reply)
@@ -51,8 +41,7 @@ enum err mark_call_within(struct millrace *m, struct continuity *continuity,
                         .shard = request->shard,
                         .timeout_ns = m->timeout_ns,
                         .continuity = continuity,
-                        .on_answer = on_response,
-                        .ctx = &fresh.bytes};
+                        .response = &fresh.bytes};
     struct bytes payload = {0};
     enum err err;
 

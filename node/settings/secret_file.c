@@ -34,13 +34,6 @@ enum err secret_file_stored(const char *path, struct bytes *out)
     return name != NULL ? store->read(store, name, out) : ERR_NOT_FOUND;
 }
 
-void secret_file_wipe(struct bytes *secret)
-{
-    if (secret->data != NULL)
-        explicit_bzero(secret->data, secret->capacity);
-    bytes_fini(secret);
-}
-
 enum err secret_file_read(const char *path, char *text, size_t size_max)
 {
     const char *name = store != NULL ? secret_file_name(store->dir, path) : NULL;
@@ -52,7 +45,7 @@ enum err secret_file_read(const char *path, char *text, size_t size_max)
         (void)snprintf(document, sizeof document, DOCUMENT_SECRETS "%s", name);
         err = secret_text_parse(document, bytes_text(&stored), 0, size_max, text);
     }
-    secret_file_wipe(&stored);
+    bytes_wipe(&stored);
     if (err != ERR_NOT_FOUND)
         return err;
     err = secret_text_read(path, 0, size_max, text);

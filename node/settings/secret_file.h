@@ -30,7 +30,6 @@ const char *secret_file_name(const char *dir, const char *path);
 /** Get the stored secret that stands in for a path. The caller wipes and frees `out`, even after an
  * error. ERR_NOT_FOUND: there is none; the errors of the store. */
 MUST_CHECK enum err secret_file_stored(const char *path, struct bytes *out);
-void secret_file_wipe(struct bytes *secret);
 
 /** Read a line of 1 to `size_max` bytes as a string. `text` holds one byte more, and the
  * caller wipes it. */

@@ -19,7 +19,7 @@ static enum err substitute(struct secret_tls *secret, const char **path, char fd
 
     if (err == ERR_OK && (fd < 0 || write(fd, text.data, text.size) != (ssize_t)text.size))
         err = err_set(ERR_IO, "cannot hold a secret in memory: %s", strerror(errno));
-    secret_file_wipe(&text);
+    bytes_wipe(&text);
     if (fd >= 0) {
         secret->fds[secret->fd_count++] = fd;
         (void)snprintf(fd_path, FD_PATH_MAX, "/proc/self/fd/%d", fd);

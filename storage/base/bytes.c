@@ -14,6 +14,13 @@ void bytes_fini(struct bytes *bytes)
     *bytes = (struct bytes){0};
 }
 
+void bytes_wipe(struct bytes *bytes)
+{
+    if (bytes->data != NULL)
+        explicit_bzero(bytes->data, bytes->capacity);
+    bytes_fini(bytes);
+}
+
 /* Make space for `size` more bytes. This is not inlined, so that its caller can be. */
 static __attribute__((noinline)) bool grow(struct bytes *bytes, size_t size)
 {

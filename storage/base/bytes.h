@@ -29,6 +29,7 @@ struct bytes {
 };
 
 void bytes_fini(struct bytes *bytes); /* Frees; a zeroed struct is empty and valid. */
+void bytes_wipe(struct bytes *bytes); /* The same for a secret, which is overwritten first. */
 static inline void bytes_clear(struct bytes *bytes)
 {
     bytes->size = 0;

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "storage/base/buf.h"
+#include "storage/base/bytes.h"
 #include "storage/base/crc32c.h"
 #include "storage/base/types.h"
 
@@ -47,6 +48,20 @@ enum err entry_write_header(struct buf **entry, struct entry_header *header)
     entry_stamp(header);
     memcpy(own->bytes, header, sizeof *header);
     return ERR_OK;
+}
+
+struct buf *entry_new(struct entry_header header, const struct bytes *body)
+{
+    size_t size = sizeof header + body->size;
+    struct buf *entry = body->failed || size > UINT32_MAX ? NULL : buf_new((uint32_t)size);
+
+    if (entry == NULL)
+        return NULL;
+    entry->size = header.size = (uint32_t)size;
+    entry_stamp(&header);
+    memcpy(entry->bytes, &header, sizeof header);
+    memcpy(entry->bytes + sizeof header, bytes_text(body).data, body->size);
+    return entry;
 }
 
 void entry_end_transit(struct buf *entry)

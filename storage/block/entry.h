@@ -32,6 +32,7 @@
 #include "storage/base/slice.h"
 
 struct buf;
+struct bytes;
 
 enum entry_kind {
     ENTRY_BLOCK = 1,    /* One block of rows and new series keys (block.h). */
@@ -97,6 +98,10 @@ void entry_stamp(struct entry_header *header);
  * ERR_NO_MEMORY: nothing is changed.
  */
 MUST_CHECK enum err entry_write_header(struct buf **entry, struct entry_header *header);
+
+/** Make an entry of a header, which gets its size and its stamp, and a body. The caller owns it.
+ * NULL: there is no memory, or `body->failed` is set. */
+struct buf *entry_new(struct entry_header header, const struct bytes *body);
 
 /** Clear the flags and the deadline of an entry that has passed entry_check(), in place. */
 void entry_end_transit(struct buf *entry);

@@ -19,15 +19,12 @@ struct buf *forget_command_entry(struct forget_command_writer *writer, uint32_t 
     struct bytes bytes = {0};
     struct buf *entry;
 
-    (void)bytes_add(&bytes, sizeof header);
     bytes_put_u64(&bytes, as_of);
     bytes_put(&bytes, writer->ranges.data, writer->ranges.size);
-    entry = writer->ranges.failed ? NULL : buf_from(&bytes);
+    entry = writer->ranges.failed ? NULL : entry_new(header, &bytes);
     bytes_fini(&bytes);
     bytes_fini(&writer->ranges);
     *writer = (struct forget_command_writer){0};
-    if (entry != NULL) /* That cannot fail for an entry that is not shared. */
-        CHECK(entry_write_header(&entry, &header) == ERR_OK);
     return entry;
 }
 

@@ -1,7 +1,6 @@
 #include "storage/block/mark_request.h"
 
 #include "storage/base/buf.h"
-#include "storage/base/check.h"
 #include "storage/base/types.h"
 #include "storage/block/entry.h"
 
@@ -220,13 +219,10 @@ struct buf *mark_request_entry(const struct mark_request *request, int64_t time_
     struct bytes bytes = {0};
     struct buf *entry;
 
-    bytes_put(&bytes, &header, sizeof header);
     bytes_put_u64(&bytes, (uint64_t)time_ns);
     mark_request_put(request, &bytes);
-    entry = buf_from(&bytes);
+    entry = entry_new(header, &bytes);
     bytes_fini(&bytes);
-    if (entry != NULL) /* That cannot fail for an entry that is not shared. */
-        CHECK(entry_write_header(&entry, &header) == ERR_OK);
     return entry;
 }
 

@@ -21,14 +21,11 @@ struct buf *removal_entry_new(uint32_t shard, uint64_t index, struct slice items
     struct bytes bytes = {0};
     struct buf *entry;
 
-    bytes_put(&bytes, &header, sizeof header);
     bytes_put_u64(&bytes, index);
     bytes_put(&bytes, items.data, items.size);
-    CHECK(bytes.size <= ENTRY_SIZE_MAX);
-    entry = buf_from(&bytes);
+    CHECK(sizeof header + bytes.size <= ENTRY_SIZE_MAX);
+    entry = entry_new(header, &bytes);
     bytes_fini(&bytes);
-    if (entry != NULL) /* That cannot fail for an entry that is not shared. */
-        CHECK(entry_write_header(&entry, &header) == ERR_OK);
     return entry;
 }
 

@@ -1,7 +1,6 @@
 #include "storage/block/retire_command.h"
 
 #include "storage/base/bytes.h"
-#include "storage/base/check.h"
 #include "storage/block/entry.h"
 
 struct buf *retire_command_entry(uint32_t shard, const struct retire_command *command)
@@ -10,14 +9,11 @@ struct buf *retire_command_entry(uint32_t shard, const struct retire_command *co
     struct bytes bytes = {0};
     struct buf *entry;
 
-    (void)bytes_add(&bytes, sizeof header);
     bytes_put_u64(&bytes, command->as_of);
     bytes_put_u32(&bytes, command->first);
     bytes_put(&bytes, command->bits, command->size);
-    entry = buf_from(&bytes);
+    entry = entry_new(header, &bytes);
     bytes_fini(&bytes);
-    if (entry != NULL) /* That cannot fail for an entry that is not shared. */
-        CHECK(entry_write_header(&entry, &header) == ERR_OK);
     return entry;
 }
 

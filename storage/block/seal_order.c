@@ -93,7 +93,6 @@ struct buf *seal_order_entry(uint32_t shard, uint64_t upto, const struct seal_co
     CHECK(content->upgrades || !content->extended);
     CHECK(content->extended || !content->sparse);
     CHECK(content->clean_count <= SEAL_CLEANS_MAX);
-    (void)bytes_add(&bytes, sizeof header);
     bytes_put_u64(&bytes, upto);
     bytes_put_u32(&bytes, content->database_count);
     for (uint32_t i = 0; i < content->database_count; i++) {
@@ -109,12 +108,7 @@ struct buf *seal_order_entry(uint32_t shard, uint64_t upto, const struct seal_co
     for (uint32_t i = 0; i < content->compaction_count; i++)
         put_compaction(&content->compactions[i], &bytes);
     put_end(content, &bytes);
-    entry = buf_from(&bytes);
-    if (entry != NULL) {
-        header.size = entry->size;
-        entry_stamp(&header);
-        memcpy(entry->bytes, &header, sizeof header);
-    }
+    entry = entry_new(header, &bytes);
     bytes_fini(&bytes);
     return entry;
 }

@@ -63,9 +63,7 @@ enum err secret_text_parse(const char *name, struct slice content, unsigned flag
         memcpy(ret_text, secret.data, secret.size);
         ret_text[secret.size] = '\0';
     }
-    if (converted.data != NULL)
-        explicit_bzero(converted.data, converted.capacity);
-    bytes_fini(&converted);
+    bytes_wipe(&converted);
     return err;
 }
 

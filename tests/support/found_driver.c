@@ -29,7 +29,7 @@ static int save_ca_key(const char *dir, const char *path)
            fwrite(der.data, 1, der.size, file) == der.size;
     if (file != NULL && fclose(file) != 0)
         done = false;
-    site_key_wipe(&der);
+    bytes_wipe(&der);
     keyring_fini(&keyring);
     return done ? 0 : 1;
 }

@@ -236,17 +236,14 @@ static int check_complete(const struct ca_response *response)
  * its own ID is most likely a slip. */
 static int check_other_node(struct millrace *m, uint64_t node)
 {
-    char *text;
-    enum millrace_code result = millrace_status(m, 0, &text);
-    json_t *status;
+    json_t *status = NULL;
+    enum millrace_code result = client_status(m, false, &status);
     bool is_same;
 
     if (result != MILLRACE_OK)
         return cli_failed("cluster", m, result);
-    status = json_loads(text, 0, NULL);
     is_same = cli_json_integer(status, "server") == (int64_t)node;
     json_decref(status);
-    free(text);
     if (!is_same)
         return CLI_OK;
     return cli_error("cluster", CLI_FAILED,

@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "client/cli/admin/cli_admin.h"
+#include "client/lib/client.h"
 #include "storage/text/plural.h"
 
 static const char usage[] =
@@ -91,11 +92,9 @@ static int wait_for(struct millrace *m, uint32_t level)
     size_t below = 1;
 
     for (unsigned poll = 0; poll < POLLS_MAX; poll++) {
-        char *text = NULL;
-        enum millrace_code got = millrace_status(m, 1, &text);
-        json_t *site = got == MILLRACE_OK ? json_loads(text, 0, NULL) : NULL;
+        json_t *site = NULL;
+        enum millrace_code got = client_status(m, true, &site);
 
-        free(text);
         if (got != MILLRACE_OK)
             return cli_failed("cluster", m, got);
         below = count_below(site, level);

@@ -9,6 +9,7 @@
 #include <stdlib.h>
 
 #include "client/cli/admin/cli_cluster.h"
+#include "client/lib/client.h"
 
 /* A replica with everything may lack so many entries, since more come all the time. */
 enum { LAG_MAX = 64, REASON_MAX = 160 };
@@ -189,15 +190,12 @@ static void print(const json_t *result)
 
 int cli_cluster_check(struct millrace *m, bool json)
 {
-    char *text = NULL;
-    enum millrace_code got = millrace_status(m, 1, &text);
-    json_t *site, *result;
+    json_t *site = NULL, *result;
+    enum millrace_code got = client_status(m, true, &site);
     bool ok;
 
     if (got != MILLRACE_OK)
         return cli_failed("cluster", m, got);
-    site = json_loads(text, 0, NULL);
-    free(text);
     result = cli_cluster_check_site(site);
     ok = json_is_true(json_object_get(result, "ok"));
     if (json) {

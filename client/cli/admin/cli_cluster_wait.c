@@ -101,14 +101,9 @@ static void disconnect(struct waiter *waiter)
 
 static enum poll fetch_status(struct waiter *waiter, bool all, json_t **ret_status)
 {
-    char *text = NULL;
-    enum millrace_code code = millrace_status(waiter->m, all, &text);
+    enum millrace_code code = client_status(waiter->m, all, ret_status);
 
-    if (code != MILLRACE_OK)
-        return failed(waiter, code);
-    *ret_status = json_loads(text, 0, NULL);
-    free(text);
-    return POLL_DONE;
+    return code == MILLRACE_OK ? POLL_DONE : failed(waiter, code);
 }
 
 /* A node that seems to be down may be running, behind a firewall or with another certificate. */

@@ -12,6 +12,7 @@
 #include "client/cli/output/cli_loss.h"
 #include "client/cli/output/cli_print.h"
 #include "client/cli/output/cli_table.h"
+#include "client/lib/client.h"
 #include "client/lib/client_policy.h"
 #include "storage/base/clk.h"
 #include "storage/base/err.h"
@@ -456,12 +457,12 @@ static int confirm(struct millrace *m, const struct arguments *arguments)
 
 static uint64_t default_retention_ns(struct millrace *m)
 {
-    char *text = NULL;
-    json_t *node = millrace_status(m, 0, &text) == MILLRACE_OK ? json_loads(text, 0, NULL) : NULL;
-    json_int_t ms = json_integer_value(json_object_get(node, "default_retention_ms"));
+    json_t *node = NULL;
+    json_int_t ms;
 
+    (void)client_status(m, false, &node);
+    ms = json_integer_value(json_object_get(node, "default_retention_ms"));
     json_decref(node);
-    free(text);
     return (uint64_t)ms * 1000000;
 }
 

@@ -29,6 +29,7 @@
 #include "client/cli/common/cli.h"
 #include "client/cli/common/cli_size.h"
 #include "client/cli/output/cli_print.h"
+#include "client/lib/client.h"
 #include "client/lib/login.h"
 #include "storage/base/cgroup.h"
 #include "storage/base/clk.h"
@@ -441,12 +442,10 @@ static void check_wear(struct doctor *doctor, const json_t *node)
 static json_t *own_status(const struct millrace_options *connect)
 {
     struct millrace *m = NULL;
-    char *text = NULL;
     json_t *node = NULL;
 
-    if (millrace_open(connect, &m) == MILLRACE_OK && millrace_status(m, 0, &text) == MILLRACE_OK)
-        node = json_loads(text, 0, NULL);
-    free(text);
+    if (millrace_open(connect, &m) == MILLRACE_OK)
+        (void)client_status(m, false, &node);
     millrace_close(m);
     return node;
 }
@@ -454,16 +453,15 @@ static json_t *own_status(const struct millrace_options *connect)
 static void check_site(struct doctor *doctor, const struct millrace_options *connect)
 {
     struct millrace *m = NULL;
-    char *text = NULL;
     json_t *site = NULL, *problems;
     const json_t *nodes;
 
-    if (millrace_open(connect, &m) == MILLRACE_OK && millrace_status(m, 1, &text) == MILLRACE_OK)
-        site = json_loads(text, 0, NULL);
+    if (millrace_open(connect, &m) == MILLRACE_OK)
+        (void)client_status(m, true, &site);
     problems = site != NULL ? cli_problems_of(site) : NULL;
     if (problems == NULL)
         report(doctor, RESULT_FAIL, "site", "%s",
-               text == NULL ? millrace_last_error(m) : "its status cannot be read");
+               site == NULL ? millrace_last_error(m) : "its status cannot be read");
     nodes = json_object_get(site, "nodes");
     for (size_t at = 0; at < json_array_size(nodes); at++) {
         check_node(doctor, json_array_get(nodes, at), json_array_get(nodes, 0));
@@ -473,7 +471,6 @@ static void check_site(struct doctor *doctor, const struct millrace_options *con
         check_problem(doctor, json_array_get(problems, at));
     json_decref(problems);
     json_decref(site);
-    free(text);
     millrace_close(m);
 }
 

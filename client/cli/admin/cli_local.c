@@ -17,6 +17,7 @@
 #include "client/cli/admin/cli_site_socket.h"
 #include "client/cli/common/cli.h"
 #include "client/cli/output/cli_print.h"
+#include "client/lib/client.h"
 #include "storage/base/clk.h"
 #include "storage/text/plural.h"
 
@@ -91,14 +92,10 @@ static json_t *status_at(const char *addresses, bool all)
     struct millrace_options options = {.nodes = addresses, .timeout_ms = 1000};
     json_t *status = NULL;
     struct millrace *m;
-    char *text;
 
     if (addresses[0] == '\0' || millrace_open_as(&options, NULL, &m) != MILLRACE_OK)
         return NULL;
-    if (millrace_status(m, all, &text) == MILLRACE_OK) {
-        status = json_loads(text, 0, NULL);
-        free(text);
-    }
+    (void)client_status(m, all, &status);
     millrace_close(m);
     return status;
 }

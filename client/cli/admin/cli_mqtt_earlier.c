@@ -90,13 +90,6 @@ static uint64_t place_of(uint64_t series, struct payload_ties_cell cell)
     return series + key_hash(&cell, sizeof cell);
 }
 
-static int compare_hashes(const void *left, const void *right)
-{
-    uint64_t a = *(const uint64_t *)left, b = *(const uint64_t *)right;
-
-    return (a > b) - (a < b);
-}
-
 static void set_add(struct set *set, uint64_t hash)
 {
     bytes_put(&set->hashes, &hash, sizeof hash);
@@ -115,9 +108,9 @@ static bool set_has(struct set *set, uint64_t hash)
     if (count == 0)
         return false;
     if (set->sorted != set->hashes.size)
-        qsort(set->hashes.data, count, sizeof hash, compare_hashes);
+        qsort(set->hashes.data, count, sizeof hash, array_compare_u64);
     set->sorted = set->hashes.size;
-    return bsearch(&hash, set->hashes.data, count, sizeof hash, compare_hashes) != NULL;
+    return bsearch(&hash, set->hashes.data, count, sizeof hash, array_compare_u64) != NULL;
 }
 
 static void add_places(struct set *set, const struct line *row)

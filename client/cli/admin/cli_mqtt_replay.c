@@ -565,7 +565,6 @@ static int load_rules(struct millrace *m, const struct cli_mqtt_replay *options,
                       struct payload_rules **ret_rules)
 {
     enum millrace_code got;
-    char *text = NULL;
     json_t *site;
     int code;
 
@@ -573,12 +572,10 @@ static int load_rules(struct millrace *m, const struct cli_mqtt_replay *options,
         return cli_mqtt_read_rules(options->coap, "coap.rules", ret_rules);
     if (options->config != NULL)
         return cli_mqtt_read_rules(options->config, "mqtt.rules", ret_rules);
-    if ((got = millrace_status(m, 1, &text)) != MILLRACE_OK)
+    if ((got = client_status(m, true, &site)) != MILLRACE_OK)
         return cli_failed("mqtt", m, got);
-    site = json_loads(text, 0, NULL);
     code = use_rules_of(json_object_get(site, "nodes"), ret_rules);
     json_decref(site);
-    free(text);
     return code;
 }
 

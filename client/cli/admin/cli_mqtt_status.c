@@ -15,6 +15,7 @@
 #include "client/cli/admin/cli_mqtt_losses.h"
 #include "client/cli/common/cli.h"
 #include "client/cli/output/cli_table.h"
+#include "client/lib/client.h"
 #include "storage/base/clk.h"
 #include "storage/text/plural.h"
 #include "storage/text/quote.h"
@@ -370,19 +371,17 @@ int cli_mqtt_status(const struct millrace_options *connect, bool json)
 {
     enum millrace_code got;
     struct millrace *m;
-    json_t *site, *sum, *outstanding;
-    char *text = NULL;
+    json_t *site = NULL, *sum, *outstanding;
     int code = cli_open("mqtt", connect, &m);
 
     if (code != CLI_OK)
         return code;
-    got = millrace_status(m, 1, &text);
+    got = client_status(m, true, &site);
     code = got == MILLRACE_OK ? CLI_OK : cli_failed("mqtt", m, got);
     outstanding = code == CLI_OK ? cli_mqtt_letters_outstanding(m, connect) : NULL;
     millrace_close(m);
     if (code != CLI_OK)
         return code;
-    site = json_loads(text, 0, NULL);
     sum = add_up(site);
     (void)json_object_set_new(sum, "outstanding", outstanding);
     if (sum != NULL && json)
@@ -392,6 +391,5 @@ int cli_mqtt_status(const struct millrace_options *connect, bool json)
                : cli_error("mqtt", CLI_FAILED, "out of memory");
     json_decref(sum);
     json_decref(site);
-    free(text);
     return code;
 }

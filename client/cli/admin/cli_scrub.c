@@ -11,6 +11,7 @@
 #include "client/cli/common/cli.h"
 #include "client/cli/common/cli_progress.h"
 #include "client/cli/common/cli_size.h"
+#include "client/lib/client.h"
 #include "storage/text/plural.h"
 
 static const char usage[] =
@@ -128,13 +129,11 @@ static int wait_for(struct millrace *m, const json_t *begun)
     unsigned polls = 0;
 
     for (;;) {
-        char *text = NULL;
-        enum millrace_code got = millrace_status(m, 1, &text);
-        json_t *site = got == MILLRACE_OK ? json_loads(text, 0, NULL) : NULL;
+        json_t *site = NULL;
+        enum millrace_code got = client_status(m, true, &site);
         struct progress progress;
         int code;
 
-        free(text);
         if (got != MILLRACE_OK)
             return cli_failed("scrub", m, got);
         progress = look(begun, site);

@@ -9,7 +9,6 @@
 #include "client/common/protocol/lease_wire.h"
 #include "client/common/protocol/mark_status.h"
 #include "client/common/uplink/uplink_document.h"
-#include "client/lib/call.h"
 #include "client/lib/client_config.h"
 #include "client/lib/client_policy.h"
 #include "client/lib/mark_call.h"
@@ -19,17 +18,9 @@ enum { STOP_WAIT_MS = 20000, PAUSE_MS = 100 };
 
 enum err cli_uplink_stored_site(struct millrace *m, json_t **ret_status)
 {
-    char *text = NULL;
-    enum millrace_code code = millrace_status(m, 0, &text);
-    json_t *status = code == MILLRACE_OK ? json_loads(text, 0, NULL) : NULL;
+    enum millrace_code code = client_status(m, false, ret_status);
 
-    free(text);
-    if (code != MILLRACE_OK)
-        return err_set((enum err)code, "%s", millrace_last_error(m));
-    if (status == NULL)
-        return err_set(ERR_INVALID, "the node's status is malformed");
-    *ret_status = status;
-    return ERR_OK;
+    return code == MILLRACE_OK ? ERR_OK : err_set((enum err)code, "%s", millrace_last_error(m));
 }
 
 enum err cli_uplink_stored_has_database(struct millrace *m, const char *storage, bool *ret_exists)
@@ -163,15 +154,6 @@ static enum err drop(struct millrace *m, const struct documents *all, const stru
     return err;
 }
 
-static enum err on_lease(void *ctx, uint16_t type, const uint8_t *payload, size_t size)
-{
-    enum err err = type == FRAME_LEASE_OK
-                       ? lease_wire_get_response(payload, size, ctx)
-                       : err_set(ERR_INVALID, "unexpected response of type %u to LEASE", type);
-
-    return err == ERR_OK ? ERR_END : err;
-}
-
 /* A gateway that still sends would create the position again. It releases the lease after it has
  * stopped, and those on standby hear of the drop before the lease that this takes expires. */
 static enum err take_lease(struct millrace *m, const char *name, const char *database)
@@ -191,16 +173,15 @@ static enum err take_lease(struct millrace *m, const char *name, const char *dat
     rand_entropy(&request.holder, sizeof request.holder);
     request.holder |= 1;
     for (; clk_coarse_ms() < end_ms; cli_sleep_ms(PAUSE_MS)) {
-        struct call call = {.type = FRAME_LEASE,
-                            .timeout_ns = m->timeout_ns,
-                            .on_answer = on_lease,
-                            .ctx = &response};
-        struct bytes payload = {0};
+        struct bytes payload = {0}, reply = {0};
         enum err err;
 
         request.sequence++;
         lease_wire_put_request(&request, &payload);
-        err = io_call_with(m->io, &call, &payload, "a request for a lease");
+        err = client_order(m, FRAME_LEASE, &payload, &reply);
+        if (err == ERR_OK)
+            err = lease_wire_get_response(reply.data, reply.size, &response);
+        bytes_fini(&reply);
         if (err != ERR_OK || (response.count == 1 && response.verdicts[0] == LEASE_GRANTED))
             return err;
     }

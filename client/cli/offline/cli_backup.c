@@ -160,7 +160,7 @@ static void announce(struct backup *backup, struct millrace *m)
         return;
     bytes_put_text(&path, backup->unannounced);
     backup->unannounced = NULL;
-    (void)(client_order(m, FRAME_BACKUP, &path) == ERR_OK);
+    (void)(client_order(m, FRAME_BACKUP, &path, NULL) == ERR_OK);
 }
 
 /* Ask the leaders for everything that was acknowledged before the call. It takes a second, and up

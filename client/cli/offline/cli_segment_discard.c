@@ -25,6 +25,7 @@
 #include "client/cli/offline/cli_segment.h"
 #include "client/cli/offline/cli_target.h"
 #include "client/cli/output/cli_loss.h"
+#include "client/lib/client.h"
 #include "storage/catalog/database_map.h"
 #include "storage/store_damage.h"
 #include "storage/text/plural.h"
@@ -211,10 +212,10 @@ static void list_other_nodes(const struct cli_part *part, char ret_list[NODE_LIS
 static enum err check_other_nodes(const struct discard *discard)
 {
     const char *command = discard->options->command;
-    char listed[NODE_LIST_SIZE], *text = NULL;
+    char listed[NODE_LIST_SIZE];
     struct millrace_options connect = {.nodes = discard->options->nodes, .timeout_ms = CONNECT_MS};
     struct millrace *m;
-    json_t *site;
+    json_t *site = NULL;
     enum err err;
 
     if (discard->part.map.node_count == 1)
@@ -223,20 +224,18 @@ static enum err check_other_nodes(const struct discard *discard)
     if (connect.nodes == NULL && listed[0] != '\0')
         connect.nodes = listed;
     if (cli_open(command, &connect, &m) == CLI_OK) {
-        enum millrace_code code = millrace_status(m, 1, &text);
+        enum millrace_code code = client_status(m, true, &site);
 
         if (code != MILLRACE_OK)
             (void)cli_failed(command, m, code);
         (void)millrace_close(m);
     }
-    if (text == NULL)
+    if (site == NULL)
         return err_set(ERR_UNAVAILABLE,
                        "the other nodes must confirm that they have no replica of the shard; start "
                        "them, and pass the credentials of a reader if the site requires them");
-    site = json_loads(text, 0, NULL);
     err = check_site(discard, site);
     json_decref(site);
-    free(text);
     return err;
 }
 

@@ -304,14 +304,10 @@ static enum err put_documents(const struct cli_split_meta *meta, struct slice bo
 static enum err replace_body(struct buf **command, struct entry_header header,
                              const struct bytes *body)
 {
-    struct buf *entry = body->failed ? NULL : buf_new((uint32_t)(sizeof header + body->size));
+    struct buf *entry = entry_new(header, body);
 
     if (entry == NULL)
         return no_memory();
-    entry->size = header.size = (uint32_t)(sizeof header + body->size);
-    entry_stamp(&header);
-    memcpy(entry->bytes, &header, sizeof header);
-    memcpy(entry->bytes + sizeof header, body->data, body->size);
     buf_unref(*command);
     *command = entry;
     return ERR_OK;

@@ -31,7 +31,7 @@ static enum err write_text(const char *path, struct bytes *text, mode_t mode, gi
 {
     enum err err = cli_machine_write(path, text, mode, group);
 
-    site_key_wipe(text);
+    bytes_wipe(text);
     return err;
 }
 
@@ -143,7 +143,7 @@ enum err cli_files_write_client(const struct cli_machine *machine, bool explains
             cli_machine_print(&text, "tls-ca = %s\n", ca.text);
         err = write_text(path.text, &text, 0600, SAME_GROUP);
     }
-    site_key_wipe(&old);
+    bytes_wipe(&old);
     return err;
 }
 
@@ -168,7 +168,7 @@ enum err cli_files_read_gateway(const struct cli_machine *machine, const char *n
                        (int)strcspn(origin, ".\n"), origin);
         memcpy(ret_gateway->token, token + strlen(TOKEN_KEY), TOKEN_SIZE);
     }
-    site_key_wipe(&file);
+    bytes_wipe(&file);
     return err;
 }
 

@@ -43,7 +43,7 @@ static enum err prepare_request(const char *staging, struct join_request *reques
         memcpy(request->token, saved.data, TOKEN_SIZE);
     else if (err == ERR_OK && (err = token_make(request->token)) == ERR_OK)
         err = disk_replace(disk_system(), staging, TOKEN_FILE, request->token, TOKEN_SIZE);
-    site_key_wipe(&saved);
+    bytes_wipe(&saved);
     return err;
 }
 

@@ -10,6 +10,7 @@
 #include "client/cli/common/cli_changes.h"
 #include "client/cli/common/cli_size.h"
 #include "client/cli/site/cli_config_settings.h"
+#include "client/lib/client.h"
 #include "client/lib/client_config.h"
 
 enum {
@@ -37,14 +38,10 @@ static json_t *fetch_status(const struct cli_machine *machine, bool all)
     struct millrace_options options = socket_of(machine, STATUS_TIMEOUT_MS);
     json_t *status = NULL;
     struct millrace *m;
-    char *text;
 
     if (millrace_open_as(&options, NULL, &m) != MILLRACE_OK)
         return NULL;
-    if (millrace_status(m, all, &text) == MILLRACE_OK) {
-        status = json_loads(text, 0, NULL);
-        free(text);
-    }
+    (void)client_status(m, all, &status);
     millrace_close(m);
     return status;
 }

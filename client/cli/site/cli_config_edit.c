@@ -182,9 +182,7 @@ int cli_config_edit_put(struct cli_config *config)
     code = err == ERR_OK ? cli_config_apply(config, &planner) : cli_config_failed(err);
     if (code == CLI_OK && text_starts_with(name, CLI_CONFIG_RULES))
         cli_config_rules_check(config, body);
-    if (text.data != NULL)
-        explicit_bzero(text.data, text.capacity);
-    bytes_fini(&text);
+    bytes_wipe(&text);
     return code;
 }
 

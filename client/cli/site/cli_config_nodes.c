@@ -8,6 +8,7 @@
 #include "client/cli/admin/cli_json.h"
 #include "client/cli/site/cli_config.h"
 #include "client/cli/site/cli_config_settings.h"
+#include "client/lib/client.h"
 #include "storage/base/clk.h"
 
 /* A change of access or TLS closes connections, so a node may miss a poll although it is up. */
@@ -17,14 +18,11 @@ enum { POLL_MS = 50, MISSED_POLLS_MAX = 2 };
 
 enum err cli_config_nodes_status(const struct cli_config *config, bool all, json_t **ret_status)
 {
-    char *text = NULL;
-    enum millrace_code code = millrace_status(config->m, all, &text);
+    enum millrace_code code = client_status(config->m, all, ret_status);
 
     if (code != MILLRACE_OK)
         return err_set((enum err)code, "%s", millrace_last_error(config->m));
-    *ret_status = json_loads(text, 0, NULL);
-    free(text);
-    return *ret_status != NULL ? ERR_OK : err_set(ERR_INVALID, "a status is not valid JSON");
+    return ERR_OK;
 }
 
 json_t *cli_config_nodes_list(const json_t *node, const char *name)

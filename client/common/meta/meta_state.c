@@ -58,42 +58,19 @@ static void put_fields(const struct field_table *table, struct bytes *out)
     }
 }
 
-/* The size of the map, which is 0 until the site has one, then the map. */
-static void put_site(const struct site_map *site, struct bytes *out)
+/* Append a part after its size, and free it. */
+static void put_part(struct bytes *part, struct bytes *out)
 {
-    struct bytes encoded = {0};
-
-    if (site->version != 0)
-        site_map_encode(site, &encoded);
-    out->failed |= encoded.failed;
-    bytes_put_string(out, encoded.data, encoded.size);
-    bytes_fini(&encoded);
-}
-
-static void put_registry(const struct registry *registry, struct bytes *out)
-{
-    struct bytes encoded = {0};
-
-    registry_put(registry, &encoded);
-    out->failed |= encoded.failed;
-    bytes_put_string(out, encoded.data, encoded.size);
-    bytes_fini(&encoded);
-}
-
-static void put_documents(const struct documents *documents, struct bytes *out)
-{
-    struct bytes encoded = {0};
-
-    documents_put(documents, &encoded);
-    out->failed |= encoded.failed;
-    bytes_put_string(out, encoded.data, encoded.size);
-    bytes_fini(&encoded);
+    out->failed |= part->failed;
+    bytes_put_string(out, part->data, part->size);
+    bytes_fini(part);
 }
 
 void meta_encode_head(const struct meta_state *state, struct bytes *out)
 {
     const struct schema_map *map = &state->map;
     uint32_t version = version_of(state->level);
+    struct bytes part = {0};
 
     if (version < META_VERSION_ROLLUPS && state->rollups.size > 0)
         version = META_VERSION_ROLLUPS;
@@ -103,14 +80,21 @@ void meta_encode_head(const struct meta_state *state, struct bytes *out)
     bytes_put_u64(out, state->applied);
     if (state->level >= LEVEL_SAVED)
         bytes_put_u32(out, state->level);
-    if (state->level >= LEVEL_SITE_MAP)
-        put_site(&state->site, out);
-    if (state->level >= LEVEL_DOCUMENTS)
-        put_documents(&state->documents, out);
+    if (state->level >= LEVEL_SITE_MAP) {
+        if (state->site.version != 0) /* The part is empty until the site has a map. */
+            site_map_encode(&state->site, &part);
+        put_part(&part, out);
+    }
+    if (state->level >= LEVEL_DOCUMENTS) {
+        documents_put(&state->documents, &part);
+        put_part(&part, out);
+    }
     if (version >= META_VERSION_ROLLUPS)
         bytes_put_string(out, state->rollups.data, state->rollups.size);
-    if (state->level >= LEVEL_REGISTRY)
-        put_registry(&state->registry, out);
+    if (state->level >= LEVEL_REGISTRY) {
+        registry_put(&state->registry, &part);
+        put_part(&part, out);
+    }
     bytes_put_u32(out, map->database_count);
     for (uint32_t i = 0; i < map->database_count; i++)
         put_database(&map->databases[i], state->level, out);

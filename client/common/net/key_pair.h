@@ -16,7 +16,7 @@ enum { KEY_PAIR_HASH_SIZE = 32 };
 
 struct evp_pkey_st; /* OpenSSL's EVP_PKEY. */
 
-/** Make a key in an empty buffer, which needs site_key_wipe(). ERR_IO, ERR_NO_MEMORY. */
+/** Make a key in an empty buffer, which needs bytes_wipe(). ERR_IO, ERR_NO_MEMORY. */
 MUST_CHECK enum err key_pair_make(struct bytes *ret_der);
 
 /** Hash the public half of a stored key. ERR_CORRUPT. */

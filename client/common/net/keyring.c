@@ -81,7 +81,7 @@ static enum err save(const char *data_dir, const char *name, struct slice conten
         return err_set(ERR_NO_MEMORY, "%s", name);
     *hex_encode(&sum, SUM_SIZE, hex_encode(contents.data, contents.size, at)) = '\n';
     err = twin_save(disk_system(), folder_of(data_dir).text, name, line.data, line.size);
-    site_key_wipe(&line);
+    bytes_wipe(&line);
     return err;
 }
 
@@ -113,7 +113,7 @@ static enum err check_line(const void *line, size_t size)
     struct bytes contents = {0};
     enum err err = decode(line, size, &contents);
 
-    site_key_wipe(&contents);
+    bytes_wipe(&contents);
     return err;
 }
 
@@ -176,7 +176,7 @@ static enum err take_site_key(enum err err, struct bytes *contents, struct site_
         err = err_set(ERR_CORRUPT, "it is not a " SITE_KEY);
     else if (err == ERR_OK)
         memcpy(ret_key->bytes, contents->data, SITE_KEY_SIZE);
-    site_key_wipe(contents);
+    bytes_wipe(contents);
     return err;
 }
 
@@ -230,7 +230,7 @@ enum err keyring_load(const char *data_dir, struct keyring *ret_keyring)
 
 void keyring_fini(struct keyring *keyring)
 {
-    site_key_wipe(&keyring->node_key);
+    bytes_wipe(&keyring->node_key);
     bytes_fini(&keyring->founder);
     bytes_fini(&keyring->first_map);
     OPENSSL_cleanse(keyring, sizeof *keyring);
@@ -259,7 +259,7 @@ enum err keyring_node_key(const char *data_dir, uint8_t ret_hash[KEY_PAIR_HASH_S
         err = save(data_dir, NODE_KEY, bytes_slice(&key));
     if (err == ERR_OK)
         err = key_pair_hash(bytes_slice(&key), ret_hash);
-    site_key_wipe(&key);
+    bytes_wipe(&key);
     return err;
 }
 

@@ -76,7 +76,7 @@ static enum err decode_with_key(const struct site_key *key, struct slice record,
     if (err != ERR_OK)
         return err;
     ca->key = key_pair_decode(bytes_slice(&der));
-    site_key_wipe(&der);
+    bytes_wipe(&der);
     if (ca->key == NULL || X509_check_private_key(ca->certificates[0], ca->key) != 1)
         return err_set(ERR_CORRUPT, "the key of the site's CA does not fit its certificate");
     return ERR_OK;
@@ -324,7 +324,7 @@ enum err site_ca_rotate(const struct site_key *key, const char *name, struct sli
             put_der(old.certificates[i - 1], out);
         err = check_written(out);
     }
-    site_key_wipe(&der);
+    bytes_wipe(&der);
     bytes_fini(&encrypted);
     ca_fini(&new);
     ca_fini(&old);

@@ -126,13 +126,6 @@ enum err site_key_decrypt(const struct site_key *key, struct slice name, struct 
                                 : err_set(ERR_NO_MEMORY, "the key of the site's secrets");
     OPENSSL_cleanse(&derived, sizeof derived);
     if (err != ERR_OK)
-        site_key_wipe(ret_plain);
+        bytes_wipe(ret_plain);
     return err;
-}
-
-void site_key_wipe(struct bytes *plain)
-{
-    if (plain->data != NULL)
-        OPENSSL_cleanse(plain->data, plain->capacity);
-    bytes_fini(plain);
 }

@@ -31,12 +31,9 @@ MUST_CHECK enum err site_key_make(struct site_key *ret_key);
 MUST_CHECK enum err site_key_encrypt(const struct site_key *key, struct slice name,
                                      struct slice plain, struct bytes *out);
 
-/** Decrypt untrusted bytes into an empty buffer, which needs site_key_wipe(). A NUL follows its
+/** Decrypt untrusted bytes into an empty buffer, which needs bytes_wipe(). A NUL follows its
  * contents. ERR_DENIED: they were encrypted with another key; ERR_CORRUPT, ERR_NO_MEMORY. */
 MUST_CHECK enum err site_key_decrypt(const struct site_key *key, struct slice name,
                                      struct slice encrypted, struct bytes *ret_plain);
-
-/** Overwrite a buffer that has held a secret, and free it. */
-void site_key_wipe(struct bytes *plain);
 
 #endif

@@ -8,14 +8,6 @@
 
 enum { PREFIX_SIZE = sizeof PREFIX - 1, SIZE_BYTES = 2, CRC_BYTES = 4 };
 
-/* Every buffer that has held the secret is erased. */
-static void erase(struct bytes *bytes)
-{
-    if (bytes->data != NULL)
-        explicit_bzero(bytes->data, bytes->size);
-    bytes_fini(bytes);
-}
-
 /* Shells and URLs take base64url as one word. */
 static void encode(struct slice bytes, struct bytes *out)
 {
@@ -43,8 +35,8 @@ void invitation_token_format(const struct invitation_token *token, struct bytes 
     bytes_put_u32(&whole, crc32c(0, body.data, body.size));
     encode(bytes_text(&whole), out);
     out->failed |= body.failed || whole.failed;
-    erase(&body);
-    erase(&whole);
+    bytes_wipe(&body);
+    bytes_wipe(&whole);
 }
 
 /* ---- Parsing --------------------------------------------------------------------------------- */

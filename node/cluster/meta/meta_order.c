@@ -14,19 +14,14 @@ enum err meta_propose(struct meta *meta, enum entry_kind kind, const struct byte
                       uint64_t *ret_index)
 {
     size_t size = sizeof(struct entry_header) + body->size;
-    struct entry_header header = {.kind = (uint8_t)kind, .size = (uint32_t)size};
     struct buf *entry;
     enum err err;
 
     if (size > ENTRY_SIZE_MAX)
         return err_set(ERR_TOO_LARGE, "an entry of %zu bytes for the meta group", size);
-    entry = body->failed ? NULL : buf_new((uint32_t)size);
+    entry = entry_new((struct entry_header){.kind = (uint8_t)kind}, body);
     if (entry == NULL)
         return err_set(ERR_NO_MEMORY, "an entry of %zu bytes for the meta group", size);
-    entry_stamp(&header);
-    memcpy(entry->bytes, &header, sizeof header);
-    memcpy(entry->bytes + sizeof header, body->data, body->size);
-    entry->size = (uint32_t)size;
     err = replica_propose(meta->replica, entry, ret_index);
     buf_unref(entry);
     return err;

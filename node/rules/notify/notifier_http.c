@@ -48,7 +48,7 @@ void notifier_http_wipe(struct notifier_request *request)
                            &request->password, &request->token, &request->proxy};
 
     for (size_t i = 0; i < sizeof all / sizeof *all; i++)
-        secret_file_wipe(all[i]);
+        bytes_wipe(all[i]);
 }
 
 enum err notifier_http_check_memory(const struct notifier_request *request)

@@ -255,7 +255,7 @@ static void put_json(struct writer *writer, const struct yaml_node *node, struct
         put_expanded(writer, node, &text);
         quoted_text_json(out, bytes_text(&text));
         out->failed |= text.failed;
-        secret_file_wipe(&text);
+        bytes_wipe(&text);
     } else {
         bytes_put_u8(out, is_mapping ? '{' : '[');
         for (uint32_t i = 0; i < node->count && out->size <= WEBHOOK_BODY_MAX; i++) {
@@ -328,7 +328,7 @@ static void put_header(struct bytes *out, const char *name, struct bytes *value)
         bytes_put(out, value->data, value->size);
         bytes_put_text(out, "\r\n");
     }
-    secret_file_wipe(value);
+    bytes_wipe(value);
 }
 
 static void put_headers(struct writer *writer, struct bytes *out)

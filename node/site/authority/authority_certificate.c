@@ -92,7 +92,7 @@ static void gather_client_cas(const struct authority *authority, struct inputs *
                      err_wrap(ERR_INVALID, "tls.client_ca: %.*s is not in use", (int)name.size,
                               name.data));
         }
-        site_key_wipe(&pem);
+        bytes_wipe(&pem);
     }
 }
 

@@ -163,7 +163,7 @@ static enum err add_server(const struct authority *authority, struct slice secre
 
     if (err == ERR_OK)
         err = server_cert_new(bytes_slice(&pem), &cert);
-    site_key_wipe(&pem);
+    bytes_wipe(&pem);
     name_document(secret, report->secret);
     err_save(&report->unusable, err);
     if (err == ERR_OK) {

@@ -49,7 +49,7 @@ static bool is_stored(struct node *node, const struct document *old,
     /* A secret that cannot be decrypted, as after a restore without its key, is replaced. */
     is_same = authority_decrypt(node, edit->name, document_body(old), &plain) == ERR_OK &&
               slice_equal(bytes_text(&plain), edit->body);
-    site_key_wipe(&plain);
+    bytes_wipe(&plain);
     return is_same;
 }
 

@@ -19,7 +19,7 @@ static enum err add_secret(const struct node *node, struct document secret, stru
         err = err_set(ERR_NO_MEMORY, "the token of an uplink");
     if (err == ERR_OK)
         some->items[some->count++] = secret;
-    site_key_wipe(&plain);
+    bytes_wipe(&plain);
     return err == ERR_NO_MEMORY ? err : ERR_OK;
 }
 

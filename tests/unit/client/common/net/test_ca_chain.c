@@ -24,7 +24,7 @@ static void start_node(uint32_t ca)
                       &node),
         ERR_OK);
     bytes_fini(&chain);
-    site_key_wipe(&key);
+    bytes_wipe(&key);
 }
 
 static void teardown(void)

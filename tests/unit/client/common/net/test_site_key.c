@@ -21,7 +21,7 @@ static void setup(void)
 static void teardown(void)
 {
     bytes_fini(&encrypted);
-    site_key_wipe(&plain);
+    bytes_wipe(&plain);
 }
 
 TestSuite(site_key, .init = setup, .fini = teardown);
