@@ -106,6 +106,7 @@ if(NOT LIBRARY_ONLY)
     find_library(RE2_LIBRARY NAMES libre2.a re2 REQUIRED)
     pkg_check_modules(YAML REQUIRED IMPORTED_TARGET yaml-0.1)
     pkg_check_modules(ZLIB REQUIRED IMPORTED_TARGET zlib)
+    pkg_check_modules(SNAPPY REQUIRED IMPORTED_TARGET snappy)
     pkg_check_modules(CURL REQUIRED libcurl>=7.87) # Its headers. It is loaded at run time.
     pkg_check_modules(RAFT IMPORTED_TARGET raft=0.22.1)
     if(NOT RAFT_FOUND)

@@ -19,7 +19,7 @@ target_compile_definitions(node_core PUBLIC MILLRACE_VERSION_TEXT="${PROJECT_VER
 target_link_libraries(node_core
     PUBLIC replication storage payload uplink_document monitoring_document http_transfer meta_state
            wire block base PkgConfig::UV llhttp
-    PRIVATE PkgConfig::ZLIB PkgConfig::JANSSON)
+    PRIVATE PkgConfig::ZLIB PkgConfig::SNAPPY PkgConfig::JANSSON)
 include(api/http/page/page.cmake)
 include(rules/evaluate/rule_builtin.cmake)
 

@@ -27,7 +27,7 @@ fi
 apt install --download-only --no-install-recommends \
     libc6-dev libuv1-dev liblz4-dev libjemalloc-dev libxxhash-dev libpcre2-dev libroaring-dev \
     libyaml-dev libjansson-dev libssl-dev zlib1g-dev libre2-dev libmodbus-dev libcoap3-dev $llhttp \
-    libcurl4-openssl-dev $open62541 \
+    libcurl4-openssl-dev libsnappy-dev $open62541 \
     libpython3-dev ${raft:+"$raft"}
 
 for package in "$work"/archives/*.deb; do

@@ -24,7 +24,7 @@ static void unpack(struct slice block)
     if (snappy_size(block, &size) != ERR_OK)
         return;
     out = malloc(size);
-    (void)!snappy_unpack(block, out);
+    (void)!snappy_unpack(block, out, size);
     free(out);
 }
 

@@ -41,7 +41,7 @@ packages=python3
 if $node; then
     packages="$packages cmake ninja-build gcc g++ pkg-config libc6-dev
         libuv1-dev liblz4-dev libjemalloc-dev libxxhash-dev libpcre2-dev libroaring-dev libyaml-dev
-        libjansson-dev libre2-dev libssl-dev zlib1g-dev libcurl4-openssl-dev"
+        libjansson-dev libre2-dev libsnappy-dev libssl-dev zlib1g-dev libcurl4-openssl-dev"
     # Debian 12 and Ubuntu 24.04 have llhttp only as C sources, in a package for Node.js.
     case $codename in
     bookworm | noble) packages="$packages node-llhttp" ;;

@@ -441,7 +441,7 @@ enum err remote_read_new(const struct metric_scope *scope, struct slice body, bo
     read->request_size = size;
     read->scope = *scope;
     read->queries = reader_on(read->request, size);
-    err = snappy_unpack(body, read->request);
+    err = snappy_unpack(body, read->request, size);
     if (err == ERR_OK)
         err = choose_form(read);
     if (err != ERR_OK) {

@@ -236,26 +236,33 @@ static inline bool read_usual_time(const uint8_t *end, int64_t *ret_time_ns)
     return true;
 }
 
+/* Set the field and the timestamp of a line from the contents of a Sample, which follow its key and
+ * size. Returns false if they have another form than Prometheus gives them. */
+static inline bool read_usual_sample(const uint8_t *sample, const uint8_t *end, struct line *line)
+{
+    uint64_t bits = 0;
+
+    if (end - sample == VALUE_SIZE + TIME_SIZE && *sample == SAMPLE_VALUE)
+        memcpy(&bits, sample + 1, sizeof bits);
+    else if (end - sample != TIME_SIZE) /* Protobuf omits the value 0. */
+        return false;
+    remote_write_set_value(line, bits);
+    return read_usual_time(end, &line->time_ns);
+}
+
 size_t remote_write_peek_single(const struct remote_write *write, struct line *line)
 {
     const uint8_t *labels = NULL, *labels_end, *sample = NULL;
     const uint8_t *end = short_field(write->rest.at, write->rest.end, REQUEST_SERIES_1, &labels);
-    uint64_t bits = 0;
 
     if (write->version != 1 || end == NULL)
         return 0;
     labels_end = skip_short_fields(labels, end, SERIES_LABEL);
     if (labels_end == labels || labels_end - labels > REMOTE_WRITE_HEAD_MAX ||
-        short_field(labels_end, end, SERIES_SAMPLE, &sample) != end)
-        return 0;
-    if (end - sample == VALUE_SIZE + TIME_SIZE && *sample == SAMPLE_VALUE)
-        memcpy(&bits, sample + 1, sizeof bits);
-    else if (end - sample != TIME_SIZE) /* Protobuf omits the value 0. */
-        return 0;
-    if (!read_usual_time(end, &line->time_ns))
+        short_field(labels_end, end, SERIES_SAMPLE, &sample) != end ||
+        !read_usual_sample(sample, end, line))
         return 0;
     line->head = (struct slice){(const char *)labels, (size_t)(labels_end - labels)};
-    remote_write_set_value(line, bits);
     return (size_t)(end - write->rest.at);
 }
 
@@ -328,8 +335,10 @@ enum err remote_write_sample(struct remote_write_series *series, struct line *li
         continue;
     DCHECK(series->samples > 0);
     series->samples--;
-    remote_write_set_value(line, 0);
     rest = protobuf_on(field.bytes);
+    if (read_usual_sample(rest.at, rest.end, line))
+        return ERR_OK;
+    remote_write_set_value(line, 0);
     while (protobuf_next(&rest, &field)) {
         if (field.key == SAMPLE_VALUE)
             line->fields[0].bits = field.number;

@@ -3,6 +3,8 @@
  *
  *     varint size | literal: tag, bytes | copy: tag, distance back | ...
  *
+ * libsnappy decompresses. Responses consist of literals, which can be appended piece by piece.
+ *
  * Memory   The caller's.
  * Thread   Any.
  */
@@ -16,8 +18,8 @@
 /** Read the decompressed size of a block, which is at most 22 times its own. Fails with
  * ERR_INVALID. */
 MUST_CHECK enum err snappy_size(struct slice block, size_t *ret_size);
-/** Decompress a block into snappy_size() bytes. Fails with ERR_INVALID. */
-MUST_CHECK enum err snappy_unpack(struct slice block, char *out);
+/** Decompress a block into the `size` bytes that snappy_size() has returned. Fails with ERR_INVALID. */
+MUST_CHECK enum err snappy_unpack(struct slice block, char *out, size_t size);
 /** Append less than 4 GiB, uncompressed, to a block that began with its size as a varint. */
 void snappy_put_literal(struct bytes *out, struct slice piece);
 

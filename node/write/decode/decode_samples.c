@@ -10,6 +10,7 @@
 #include "node/write/decode/otlp_seen.h"
 #include "node/write/decode/series_source.h"
 #include "node/write/ingest/ingest_decoder.h"
+#include "node/write/ingest/ingest_run.h"
 #include "storage/base/check.h"
 #include "storage/base/clk.h"
 #include "storage/base/log_line.h"
@@ -155,7 +156,7 @@ static enum err open_write(struct samples *samples, struct slice body)
     if ((message = samples->message) == NULL)
         return err;
     message->bytes = (struct slice){message->extra, size};
-    err = snappy_unpack(body, message->extra);
+    err = snappy_unpack(body, message->extra, size);
     if (err == ERR_OK)
         err = remote_write_open(message->bytes, samples->version, &message->start);
     if (err == ERR_OK && message->start.symbol_count > 0)
@@ -444,6 +445,37 @@ static void handle_unstored(struct samples *samples, enum err err)
     }
 }
 
+/* Add a sample to a run. False: it needs ingest_put(), which knows what is wrong with it. */
+static inline __attribute__((always_inline)) bool put_in_run(struct ingest_run *run,
+                                                             struct cached_series *series,
+                                                             const struct line *row,
+                                                             uint32_t number)
+{
+    const struct cached_field *field =
+        series_cache_find_field(series->table, 0, slice_from_text(REMOTE_WRITE_FIELD));
+
+    if (series->id == BLOCK_ID_NONE || field == NULL || field->type != FIELD_FLOAT)
+        return false;
+    ingest_run_set_number(run, 0, field, row->fields[0].bits);
+    ingest_run_set_count(run, 1);
+    if (!ingest_run_put(run, series, row->time_ns, number))
+        return false;
+    ingest_run_end(run, number);
+    return true;
+}
+
+static enum err put_sample(struct samples *samples)
+{
+    struct ingest_request *request = &samples->request;
+    const struct series_source *source = &samples->message->source;
+    struct ingest_run *run =
+        samples->cached != NULL && source->item == SERIES_FLOATS ? ingest_run_begin(request) : NULL;
+
+    if (run != NULL && put_in_run(run, samples->cached, request->row, source->number))
+        return ERR_OK;
+    return ingest_put(request, request->row, samples->cached, source->number);
+}
+
 static void take_sample(struct samples *samples)
 {
     struct ingest_request *request = &samples->request;
@@ -464,7 +496,7 @@ static void take_sample(struct samples *samples)
     }
     err = series_source_sample(source, request->row);
     if (err == ERR_OK)
-        err = ingest_put(request, request->row, samples->cached, source->number);
+        err = put_sample(samples);
     if (err == ERR_OK && samples->is_dry_run && request->state.now == INGEST_OPEN)
         err = try_row(samples, request->row);
     if (err == ERR_OK) {
@@ -525,25 +557,34 @@ static bool next_series(struct samples *samples)
     return true;
 }
 
-/* Do next_series() and take_sample() in one step, for a cached series with a single sample. Returns
- * false, without any effect, if the next series is not of that kind. */
-static bool take_single(struct samples *samples)
+/* Do next_series() and take_sample() in one step, for cached series with a single sample. Returns
+ * false at a series of another kind, and true if the turn has to be checked again. */
+static bool take_singles(struct samples *samples)
 {
     struct ingest_request *request = &samples->request;
     struct series_source *source = &samples->message->source;
-    size_t size = samples->is_dry_run ? 0 : series_source_peek_single(source, request->row);
-    struct cached_series *series = size > 0 ? ingest_series(request, request->row->head) : NULL;
+    struct line *row = request->row;
+    struct ingest_run *run = NULL;
     enum err err;
 
-    if (series == NULL)
-        return false;
-    source->work += 2 * ITEM_BYTES;
-    err = ingest_put(request, request->row, series, source->number + 1);
-    if (err == ERR_OK) {
-        request->result.times_sum += (uint64_t)request->row->time_ns;
-        series_source_skip_single(source, size);
+    do {
+        size_t size = samples->is_dry_run ? 0 : series_source_peek_single(source, row);
+        struct cached_series *series = size > 0 ? ingest_series(request, row->head) : NULL;
+
+        if (series == NULL)
+            return false;
+        source->work += 2 * ITEM_BYTES;
+        run = run != NULL ? run : ingest_run_begin(request);
+        if (run != NULL && !put_in_run(run, series, row, source->number + 1))
+            run = NULL;
+        err = run != NULL ? ERR_OK : ingest_put(request, row, series, source->number + 1);
+        if (err == ERR_OK) {
+            request->result.times_sum += (uint64_t)row->time_ns;
+            series_source_skip_single(source, size);
+        }
+    } while (run != NULL && source->work < TURN_BYTES && request->result.code == ERR_OK);
+    if (err == ERR_OK)
         return true;
-    }
     (void)next_series(samples); /* The series is valid, so this keeps err_detail(). */
     DCHECK(source->series.samples == 1);
     source->series.samples = err == ERR_END ? 1 : 0;
@@ -568,7 +609,7 @@ static void take_turn(struct samples *samples)
             ingest_yield(request);
         else if (source->series.samples > 0)
             take_sample(samples);
-        else if (!take_single(samples) && !next_series(samples))
+        else if (!take_singles(samples) && !next_series(samples))
             break;
     }
     ingest_hold(request, request->held + samples->marks.size + samples->preview.size - kept);

@@ -36,6 +36,24 @@ static void put_series(struct bytes *out, struct slice name, uint64_t bits, uint
     put_nested(out, PROTOBUF_BYTES(1), &series);
 }
 
+/* Both paths have a shortcut for the usual sample, so compare it with the fields one by one. */
+static void check_sample(const char *message, size_t size, const struct line *line)
+{
+    struct reader rest = protobuf_on((struct slice){message, size});
+    struct protobuf_field field;
+    uint64_t bits = 0, time_ms = 0;
+
+    CHECK(protobuf_next(&rest, &field));
+    rest = protobuf_on(field.bytes);
+    while (field.key != PROTOBUF_BYTES(2))
+        CHECK(protobuf_next(&rest, &field));
+    for (rest = protobuf_on(field.bytes); protobuf_next(&rest, &field);)
+        *(field.key == SAMPLE_VALUE ? &bits : &time_ms) = field.number;
+    CHECK(reader_done(&rest));
+    CHECK(line->fields[0].bits == bits);
+    CHECK((uint64_t)line->time_ns == time_ms * 1000000);
+}
+
 /* Compare both paths on a message. Returns whether the fast one takes its first series. */
 static bool compare_paths(const struct bytes *message)
 {
@@ -43,15 +61,17 @@ static bool compare_paths(const struct bytes *message)
     static struct line line;
     char *copy = memcpy(malloc(message->size), message->data, message->size);
     struct remote_write write;
-    bool is_fast = false;
+    size_t size = 0;
 
     if (remote_write_open((struct slice){copy, message->size}, 1, &write) == ERR_OK) {
         series_source_init_write(&source, &write, "");
-        is_fast = series_source_peek_single(&source, &line) > 0;
+        size = series_source_peek_single(&source, &line);
+        if (size > 0)
+            check_sample(copy, size, &line);
         series_walk(&source, NULL);
     }
     free(copy);
-    return is_fast;
+    return size > 0;
 }
 
 Test(decode_samples, the_fast_path_reads_the_same_after_any_flipped_bit)
