@@ -132,14 +132,9 @@ static enum err load(struct store *store)
 static enum err make_dir(const struct store *store)
 {
     const struct disk *disk = store->options.disk;
-    const char *slash = strrchr(store->dir, '/');
-    char above[PATH_SIZE] = ".";
     enum err err = disk->make_dir(disk->ctx, store->dir);
 
-    if (slash != NULL)
-        (void)snprintf(above, sizeof above, "%.*s",
-                       (int)(slash - store->dir + (slash == store->dir)), store->dir);
-    return err == ERR_OK ? disk->sync_dir(disk->ctx, above) : err;
+    return err == ERR_OK ? disk_sync_parent(disk, store->dir) : err;
 }
 
 static enum err open_in(struct store *store)

@@ -302,6 +302,12 @@ static struct series *next_free_series(struct names *names)
     return &names->chunks[chunk][names->series_count % SERIES_CHUNK];
 }
 
+/* Rows in any order search the index for each series, so it stays half empty. */
+static enum err reserve_series(struct names *names)
+{
+    return key_index_reserve(&names->series_by_key, names->series_count / 4 * 3 + 1);
+}
+
 static enum err add_series(struct names *names, const uint8_t *key, size_t size, uint64_t hash,
                            size_t table_key_size, size_t table_name_size)
 {
@@ -314,7 +320,7 @@ static enum err add_series(struct names *names, const uint8_t *key, size_t size,
     if (names->series_count >= SERIES_MAX)
         return err_set(ERR_LIMIT, "more than %d series", SERIES_MAX);
     if (!ARRAY_GROW(names->tables_of, names->tables_of_capacity, names->series_count, 8) ||
-        key_index_reserve(&names->series_by_key, 1) != ERR_OK)
+        reserve_series(names) != ERR_OK)
         return err_set(ERR_NO_MEMORY, "%u names", (unsigned)names->series_count + 1);
     series = next_free_series(names);
     if (!series)

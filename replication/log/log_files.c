@@ -236,19 +236,9 @@ bool log_is_overdue(struct log *log, uint64_t position)
 enum err log_files_make_dir(const struct log *log)
 {
     const struct disk *disk = log->options.disk;
-    char parent[PATH_MAX];
-    char *slash;
     enum err err = disk->make_dir(disk->ctx, log->dir);
 
-    if (err != ERR_OK)
-        return err;
-    (void)snprintf(parent, sizeof parent, "%s", log->dir);
-    slash = strrchr(parent, '/');
-    if (slash == NULL)
-        (void)snprintf(parent, sizeof parent, ".");
-    else
-        slash[slash == parent ? 1 : 0] = '\0';
-    return disk->sync_dir(disk->ctx, parent);
+    return err == ERR_OK ? disk_sync_parent(disk, log->dir) : err;
 }
 
 /* Write the header of an open file, rename it to NNNNNNNN.log, and add it to the table. Takes the

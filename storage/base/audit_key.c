@@ -13,13 +13,6 @@ bool audit_key_is_trail(struct slice key)
     return audit_key_is_storage(reader_slice(&reader, NAME_SIZE_MAX));
 }
 
-static bool is_one_of(struct slice name, const char *const *names)
-{
-    while (*names != NULL && !slice_is(name, *names))
-        names++;
-    return *names != NULL;
-}
-
 bool audit_key_has_field(struct slice table_key, struct slice field, unsigned type)
 {
     static const char *const of_events[] = {"action", "client", "detail",  "error", "object",
@@ -30,11 +23,11 @@ bool audit_key_has_field(struct slice table_key, struct slice field, unsigned ty
     struct slice table = reader_slice(&reader, NAME_SIZE_MAX);
 
     if (slice_is(database, AUDIT_KEY_STORAGE) && slice_is(table, AUDIT_KEY_EVENTS))
-        return type == FIELD_STRING && is_one_of(field, of_events);
+        return type == FIELD_STRING && slice_is_one_of(field, of_events);
     if (!slice_is(database, AUDIT_KEY_STORAGE AUDIT_KEY_REFUSALS) ||
         !slice_is(table, AUDIT_KEY_LOGINS))
         return false;
-    return type == FIELD_STRING ? is_one_of(field, of_logins)
+    return type == FIELD_STRING ? slice_is_one_of(field, of_logins)
                                 : type == FIELD_INT && slice_is(field, "refused");
 }
 

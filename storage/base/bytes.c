@@ -187,6 +187,22 @@ const char *reader_string(struct reader *reader, size_t max, size_t *ret_size)
     return at == NULL ? "" : (const char *)at;
 }
 
+struct slice reader_text(struct reader *reader, size_t min, size_t max)
+{
+    struct slice text = reader_slice(reader, max);
+
+    reader->bad |= text.size < min || memchr(text.data, 0, text.size) != NULL;
+    return text;
+}
+
+void reader_copy_text(struct reader *reader, size_t min, size_t max, char *ret_text)
+{
+    struct slice text = reader_text(reader, min, max);
+
+    memcpy(ret_text, text.data, text.size);
+    ret_text[text.size] = '\0';
+}
+
 /* ---- Arrays of other types ----------------------------------------------------------------- */
 
 bool array_enlarge(void *array, uint32_t *capacity, uint32_t wanted, size_t size, bool zeroed)
@@ -216,6 +232,13 @@ int array_compare_u32(const void *left, const void *right)
 int array_compare_u64(const void *left, const void *right)
 {
     uint64_t a = *(const uint64_t *)left, b = *(const uint64_t *)right;
+
+    return (a > b) - (a < b);
+}
+
+int array_compare_i64(const void *left, const void *right)
+{
+    int64_t a = *(const int64_t *)left, b = *(const int64_t *)right;
 
     return (a > b) - (a < b);
 }

@@ -104,6 +104,10 @@ static inline struct slice reader_slice(struct reader *reader, size_t max)
     slice.data = reader_string(reader, max, &slice.size);
     return slice;
 }
+/** As reader_slice(), for a text. `bad` is also set if it has a NUL, or fewer than `min` bytes. */
+struct slice reader_text(struct reader *reader, size_t min, size_t max);
+/** The same, copied to a C string with space for `max` bytes and a NUL. */
+void reader_copy_text(struct reader *reader, size_t min, size_t max, char *ret_text);
 /** Whether every byte was read and none was missing. */
 static inline bool reader_done(const struct reader *reader)
 {
@@ -136,6 +140,7 @@ MUST_CHECK bool array_enlarge(void *array, uint32_t *capacity, uint32_t wanted, 
 /** Comparisons for qsort() and bsearch() on arrays of numbers, in ascending order. */
 int array_compare_u32(const void *left, const void *right);
 int array_compare_u64(const void *left, const void *right);
+int array_compare_i64(const void *left, const void *right);
 /** Likewise for an array of pointers to NUL-terminated strings, in the order of strcmp(). */
 int array_compare_text(const void *left, const void *right);
 

@@ -92,9 +92,7 @@ static const char *below(const char *group, const char *mounted)
     return group + size;
 }
 
-/* mountinfo escapes spaces and backslashes as \040 and \134, and systemd's names have
- * backslashes. */
-static void unescape(char *text)
+void cgroup_unescape_mount(char *text)
 {
     char *out = text;
 
@@ -122,8 +120,8 @@ static void read_group(const struct controller *controller, const char *root, co
         if (strstr(line, type) == NULL ||
             sscanf(line, "%*s %*s %*s %4095s %4095s", mounted, point) != 2)
             continue;
-        unescape(mounted);
-        unescape(point);
+        cgroup_unescape_mount(mounted);
+        cgroup_unescape_mount(point);
         rest = below(group, mounted);
         if (rest != NULL && snprintf(dir, sizeof dir, "%s%s%s", root, point, rest) < TEXT_SIZE)
             read_upwards(controller, dir, strlen(root) + strlen(point), least);

@@ -22,4 +22,8 @@ uint64_t cgroup_memory_bytes(const char *root, uint64_t most);
 /** Return the CPU quota in cores, rounded up, or `most` if that is less. */
 uint64_t cgroup_cores(const char *root, uint64_t most);
 
+/** Decode a path of /proc/self/mountinfo in place. The kernel writes white space and backslashes as
+ * three octal digits, such as \040, and systemd's names have backslashes. */
+void cgroup_unescape_mount(char *text);
+
 #endif

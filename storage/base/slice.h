@@ -65,9 +65,36 @@ static inline bool slice_is(struct slice slice, const char *text)
     return slice_equal(slice, slice_from_text(text));
 }
 
+/** `texts` ends with NULL. */
+static inline bool slice_is_one_of(struct slice slice, const char *const *texts)
+{
+    while (*texts != NULL && !slice_is(slice, *texts))
+        texts++;
+    return *texts != NULL;
+}
+
+/** The index of a slice among `count` texts, or `count` if it is none of them. */
+static inline unsigned slice_index_in(struct slice slice, const char *const *texts, unsigned count)
+{
+    unsigned at = 0;
+
+    while (at < count && !slice_is(slice, texts[at]))
+        at++;
+    return at;
+}
+
 static inline bool slice_starts_with(struct slice slice, const char *text)
 {
     return slice.size >= strlen(text) && memcmp(slice.data, text, strlen(text)) == 0;
+}
+
+/** Remove `text` from the start of a slice, and say whether it was there. */
+static inline bool slice_take(struct slice *slice, const char *text)
+{
+    if (!slice_starts_with(*slice, text))
+        return false;
+    *slice = (struct slice){slice->data + strlen(text), slice->size - strlen(text)};
+    return true;
 }
 
 static inline bool slice_starts_with_any_case(struct slice slice, const char *text)

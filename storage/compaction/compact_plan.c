@@ -2,6 +2,7 @@
 
 #include <stdlib.h>
 
+#include "storage/base/bytes.h"
 #include "storage/base/check.h"
 #include "storage/base/integers.h"
 #include "storage/compaction/compact_sort.h"
@@ -377,13 +378,6 @@ static int64_t day_of(int64_t time_ns)
     return floor_divide(time_ns, DAY_NS);
 }
 
-static int compare_days(const void *a, const void *b)
-{
-    int64_t left = *(const int64_t *)a, right = *(const int64_t *)b;
-
-    return (left > right) - (left < right);
-}
-
 /* Whether the segment adds to the height of a pile: it may be in the way of others, or they in its
  * way. The segments of an undisturbed window are left to TIERS, however many there are. */
 static bool is_layer(const struct planner *planner, const struct pile *pile, uint32_t at)
@@ -481,8 +475,8 @@ static void find_piles(struct planner *planner, struct pile pile)
     if (count < fanout)
         return;
     mark_crowded(planner, &pile);
-    qsort(firsts, count, sizeof *firsts, compare_days);
-    qsort(lasts, count, sizeof *lasts, compare_days);
+    qsort(firsts, count, sizeof *firsts, array_compare_i64);
+    qsort(lasts, count, sizeof *lasts, array_compare_i64);
     for (uint32_t begun = 0, ended = 0; ended < count && has_capacity(planner);) {
         if (begun < count && firsts[begun] <= lasts[ended]) {
             if (++begun - ended == fanout)

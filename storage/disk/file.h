@@ -97,6 +97,9 @@ MUST_CHECK enum err disk_replace(const struct disk *disk, const char *dir, const
  */
 MUST_CHECK enum err disk_settle(const struct disk *disk, const char *path);
 
+/** Sync the directory above a path, so that its name survives a crash. Errors as sync_dir. */
+MUST_CHECK enum err disk_sync_parent(const struct disk *disk, const char *path);
+
 /**
  * Read a whole file of at most `max` bytes.
  *

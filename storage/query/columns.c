@@ -38,6 +38,16 @@ void columns_clear(struct columns *columns)
         bytes_clear(&columns->columns[at].text);
 }
 
+const struct column *columns_find(const struct columns *columns, enum column_kind kind,
+                                  const char *name)
+{
+    for (uint32_t i = 0; i < columns->count; i++) {
+        if (columns->columns[i].kind == kind && strcmp(columns->columns[i].name, name) == 0)
+            return &columns->columns[i];
+    }
+    return NULL;
+}
+
 size_t columns_bytes(const struct columns *columns)
 {
     size_t bytes = columns->count * sizeof *columns->columns;

@@ -54,6 +54,10 @@ void columns_fini(struct columns *columns); /* A zeroed struct is empty and vali
 /** Remove all rows; columns and memory stay. */
 void columns_clear(struct columns *columns);
 
+/** The first column of this kind and name, or NULL. */
+const struct column *columns_find(const struct columns *columns, enum column_kind kind,
+                                  const char *name);
+
 /** Find a column, or add one in which no row has a value yet. ERR_NO_MEMORY, ERR_LIMIT,
  * ERR_TYPE_CONFLICT. */
 MUST_CHECK enum err columns_column(struct columns *columns, struct slice name,

@@ -72,14 +72,6 @@ static uint8_t get_below(struct reader *reader, uint32_t end)
     return reader->bad ? 0 : number;
 }
 
-static struct slice get_name(struct reader *reader)
-{
-    struct slice name = reader_slice(reader, NAME_SIZE_MAX);
-
-    reader->bad = reader->bad || name.size == 0 || memchr(name.data, 0, name.size) != NULL;
-    return name;
-}
-
 static void get_windows(struct reader *reader, struct computed_windows *windows)
 {
     windows->agg = (enum query_agg)get_below(reader, QUERY_LAST + 1);
@@ -90,7 +82,7 @@ static void get_windows(struct reader *reader, struct computed_windows *windows)
     windows->origin_ns = (int64_t)reader_u64(reader);
     windows->tag_count = get_below(reader, QUERY_TAGS_MAX + 1);
     for (uint32_t i = 0; i < windows->tag_count; i++)
-        windows->tags[i] = get_name(reader);
+        windows->tags[i] = reader_text(reader, 1, NAME_SIZE_MAX);
     reader->bad |= windows->every_ns <= 0;
 }
 
@@ -98,7 +90,7 @@ static void get_input(struct reader *reader, struct computed_input *input)
 {
     struct transform_rule *rule = &input->rule;
 
-    *input = (struct computed_input){.field = get_name(reader)};
+    *input = (struct computed_input){.field = reader_text(reader, 1, NAME_SIZE_MAX)};
     input->type = reader_u8(reader);
     input->has_transform = reader_bool(reader);
     reader->bad |= !field_type_is_number(input->type);
@@ -146,7 +138,7 @@ static void get_filter(struct reader *reader, struct computed *computed)
     for (uint32_t i = 0; i < computed->operand_count; i++) {
         struct computed_operand *operand = &computed->operands[i];
 
-        operand->name = get_name(reader);
+        operand->name = reader_text(reader, 1, NAME_SIZE_MAX);
         operand->term = get_below(reader, computed->term_count);
         reader->bad = reader->bad || computed->terms[operand->term].type == FIELD_UINT;
     }

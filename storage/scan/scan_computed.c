@@ -419,16 +419,6 @@ static enum err add_regions(struct computation *own)
 
 /* ---- Windows -------------------------------------------------------------------------------- */
 
-static const struct column *find_column(const struct columns *result, enum column_kind kind,
-                                        const char *name)
-{
-    for (uint32_t i = 0; i < result->count; i++) {
-        if (result->columns[i].kind == kind && strcmp(result->columns[i].name, name) == 0)
-            return &result->columns[i];
-    }
-    return NULL;
-}
-
 /* Find the end of a series in the result of an aggregate, which stores its tags only once. */
 static uint32_t series_end(const struct columns *result, uint32_t start)
 {
@@ -458,7 +448,7 @@ static enum err begin_series(struct computation *own, const struct columns *resu
         *transform = (struct transform){.rule = transform->rule, .ring = transform->ring};
     }
     for (uint32_t i = 0; i < own->stored.group_count; i++) {
-        const struct column *tag = find_column(result, COLUMN_TAG, own->stored.group_by[i]);
+        const struct column *tag = columns_find(result, COLUMN_TAG, own->stored.group_by[i]);
 
         values[i] = tag != NULL && tag->present[row] ? columns_text(tag, row) : slice_from_text("");
     }
@@ -471,7 +461,7 @@ static enum err add_windows(struct computation *own, const struct columns *resul
     enum err err = ERR_OK;
 
     for (uint32_t i = 0; i < own->stored.field_count; i++) {
-        const struct column *column = find_column(result, COLUMN_FIELD, own->stored.fields[i]);
+        const struct column *column = columns_find(result, COLUMN_FIELD, own->stored.fields[i]);
 
         own->columns[i] = (struct points){0};
         if (column != NULL)

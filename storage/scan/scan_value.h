@@ -6,6 +6,8 @@
 #ifndef STORAGE_SCAN_SCAN_VALUE_H
 #define STORAGE_SCAN_SCAN_VALUE_H
 
+#include "storage/codec/column_string.h"
+#include "storage/query/points.h"
 #include "storage/query/row_filter.h"
 
 struct scan_value {
@@ -21,6 +23,18 @@ struct scan_value {
 static inline struct scan_value scan_value_bool(bool value)
 {
     return (struct scan_value){.type = FIELD_BOOL, .bits = value};
+}
+
+/** A row of points that is not null. Its text borrows from them. */
+static inline struct scan_value scan_value_at(const struct points *points, uint32_t row)
+{
+    struct scan_value value = {.type = points->type, .bits = points->bits[row]};
+
+    if (points->type == FIELD_STRING) {
+        value.size = column_string_size(points->bits[row]);
+        value.text = value.size > 0 ? points->text + column_string_offset(points->bits[row]) : "";
+    }
+    return value;
 }
 
 static inline bool scan_value_is_true(struct scan_value value)

@@ -3,6 +3,7 @@
 #include <stdatomic.h>
 #include <stdlib.h>
 
+#include "storage/base/bytes.h"
 #include "storage/base/check.h"
 #include "storage/base/integers.h"
 #include "storage/segment/segment.h"
@@ -21,13 +22,6 @@ struct timeline {
 };
 
 /* ---- Building ------------------------------------------------------------------------------ */
-
-static int compare_times(const void *a, const void *b)
-{
-    int64_t left = *(const int64_t *)a, right = *(const int64_t *)b;
-
-    return (left > right) - (left < right);
-}
 
 static void add_segment(struct timeline *timeline, struct segment *segment)
 {
@@ -68,8 +62,8 @@ struct timeline *timeline_new(struct segment *const *segments, uint32_t count, u
     for (uint32_t i = 0; i < count; i++)
         if (segment_info(segments[i])->database == database)
             add_segment(timeline, segments[i]);
-    qsort(timeline->starts_ns, timeline->count, sizeof *timeline->starts_ns, compare_times);
-    qsort(timeline->ends_ns, timeline->count, sizeof *timeline->ends_ns, compare_times);
+    qsort(timeline->starts_ns, timeline->count, sizeof *timeline->starts_ns, array_compare_i64);
+    qsort(timeline->ends_ns, timeline->count, sizeof *timeline->ends_ns, array_compare_i64);
     return timeline;
 }
 

@@ -6,6 +6,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "storage/base/cgroup.h"
+
 enum { STACK_DEPTH_MAX = 8 }; /* Devices on top of each other, as in LVM on LUKS on RAID. */
 
 static bool join(const char *dir, const char *name, char path[PATH_MAX])
@@ -21,22 +23,6 @@ static FILE *open_in(const char *dir, const char *name)
 }
 
 /* ---- Mounts -------------------------------------------------------------------------------- */
-
-/* The kernel writes white space and backslashes in a path as three octal digits, such as \040. */
-static void unescape(char *text)
-{
-    char *to = text;
-
-    while (*text != '\0') {
-        if (text[0] == '\\' && strspn(text + 1, "01234567") >= 3) {
-            *to++ = (char)((text[1] - '0') << 6 | (text[2] - '0') << 3 | (text[3] - '0'));
-            text += 4;
-        } else {
-            *to++ = *text++;
-        }
-    }
-    *to = '\0';
-}
 
 static bool contains(const char *dir, const char *path)
 {
@@ -55,8 +41,8 @@ static bool parse_mount(const char *line, struct cli_device_mount *mount, char p
         sscanf(line, "%*d %*d %u:%u %*s %4095s", &mount->major, &mount->minor, point) != 3 ||
         sscanf(end, " - %63s %255s %1023s", mount->type, mount->source, mount->options) < 2)
         return false;
-    unescape(point);
-    unescape(mount->source);
+    cgroup_unescape_mount(point);
+    cgroup_unescape_mount(mount->source);
     return true;
 }
 

@@ -111,13 +111,6 @@ static void report(struct doctor *doctor, enum result result, const char *check,
 
 /* ---- File system --------------------------------------------------------------------------- */
 
-static bool is_one_of(const char *word, const char *const *list)
-{
-    while (*list != NULL && strcmp(*list, word) != 0)
-        list++;
-    return *list != NULL;
-}
-
 static void check_mount(struct doctor *doctor, const char *dir)
 {
     static const char *const good[] = {"ext4", "xfs", NULL};
@@ -130,7 +123,7 @@ static void check_mount(struct doctor *doctor, const char *dir)
     if (!found)
         report(doctor, RESULT_WARN, "file system",
                "not found in /proc/self/mountinfo: check that it is ext4 or xfs");
-    else if (is_one_of(mount.type, lost))
+    else if (slice_is_one_of(slice_from_text(mount.type), lost))
         report(doctor, RESULT_FAIL, "file system",
                "%s is not persistent: use ext4 or xfs on a disk", mount.type);
     else if (strstr(mount.options, "nobarrier") != NULL ||
@@ -138,7 +131,7 @@ static void check_mount(struct doctor *doctor, const char *dir)
         report(doctor, RESULT_FAIL, "file system",
                "%s without barriers can lose data after fsync: mount it without that option",
                mount.type);
-    else if (!is_one_of(mount.type, good))
+    else if (!slice_is_one_of(slice_from_text(mount.type), good))
         report(doctor, RESULT_WARN, "file system", "%s: Millrace is tested on ext4", mount.type);
     else
         report(doctor, RESULT_OK, "file system", "%s", mount.type);

@@ -43,17 +43,9 @@ static int give_one(const char *path, const struct stat *stat, int type, struct 
 static enum err sync_names(const char *path)
 {
     const struct disk *disk = disk_system();
-    char parent[PATH_MAX];
-    char *slash;
     enum err err = disk->sync_dir(disk->ctx, path);
 
-    (void)snprintf(parent, sizeof parent, "%s", path);
-    slash = strrchr(parent, '/');
-    if (slash == NULL)
-        (void)snprintf(parent, sizeof parent, ".");
-    else
-        slash[slash == parent ? 1 : 0] = '\0';
-    return err == ERR_OK ? disk->sync_dir(disk->ctx, parent) : err;
+    return err == ERR_OK ? disk_sync_parent(disk, path) : err;
 }
 
 /* ---- A new or empty directory ---- */

@@ -35,16 +35,6 @@ struct slice cell_trim(struct slice text)
 
 /* ---- Digits -------------------------------------------------------------------------------- */
 
-static bool take(struct slice *text, const char *start)
-{
-    size_t size = strlen(start);
-
-    if (text->size < size || memcmp(text->data, start, size) != 0)
-        return false;
-    *text = (struct slice){text->data + size, text->size - size};
-    return true;
-}
-
 static size_t copy_digits(struct slice *text, char **out)
 {
     size_t count = 0;
@@ -56,8 +46,9 @@ static size_t copy_digits(struct slice *text, char **out)
 
 static bool take_group_mark(struct slice *text, char mark)
 {
-    return take(text, mark == '.' ? "," : ".") || take(text, " ") || take(text, "'") ||
-           take(text, "\xc2\xa0") || take(text, "\xe2\x80\xaf") || take(text, "\xe2\x80\x99");
+    return slice_take(text, mark == '.' ? "," : ".") || slice_take(text, " ") ||
+           slice_take(text, "'") || slice_take(text, "\xc2\xa0") ||
+           slice_take(text, "\xe2\x80\xaf") || slice_take(text, "\xe2\x80\x99");
 }
 
 static bool read_number(struct slice text, char mark, struct number *number)
@@ -71,10 +62,10 @@ static bool read_number(struct slice text, char mark, struct number *number)
     if (mark == '.' &&
         decimal_read(text.data, text.data + text.size, &number->decimal) == text.data + text.size)
         return true;
-    if (take(&text, "-") || take(&text, "\xe2\x88\x92"))
+    if (slice_take(&text, "-") || slice_take(&text, "\xe2\x88\x92"))
         *out++ = '-';
     else
-        (void)take(&text, "+");
+        (void)slice_take(&text, "+");
     digits = copy_digits(&text, &out);
     may_group = digits >= 1 && digits <= 3 && *(out - digits) != '0';
     for (const char *first = text.data, *next = first; take_group_mark(&text, mark);
@@ -82,7 +73,7 @@ static bool read_number(struct slice text, char mark, struct number *number)
         if (!may_group || *next != *first || copy_digits(&text, &out) != 3 ||
             (text.size > 0 && (*text.data | 0x20) == 'e'))
             return false;
-    if (take(&text, mark == '.' ? "." : ","))
+    if (slice_take(&text, mark == '.' ? "." : ","))
         *out++ = '.';
     else if (digits == 0)
         return false;
@@ -100,7 +91,7 @@ static bool read_special(struct slice text, uint64_t *ret_bits)
         bits = NAN_BITS;
     } else if (cell_among(text, "inf +inf -inf infinity +infinity -infinity ")) {
         bits = INFINITY_BITS | (*text.data == '-' ? SIGN_BIT : 0);
-    } else if (text.size == 18 && take(&text, "0x")) {
+    } else if (text.size == 18 && slice_take(&text, "0x")) {
         for (size_t i = 0; i < text.size; i++) {
             char c = text.data[i];
 
@@ -119,8 +110,8 @@ static bool read_special(struct slice text, uint64_t *ret_bits)
 
 bool cell_has_digit_first(struct slice text)
 {
-    (void)(take(&text, "-") || take(&text, "+") || take(&text, "\xe2\x88\x92"));
-    (void)(take(&text, ".") || take(&text, ","));
+    (void)(slice_take(&text, "-") || slice_take(&text, "+") || slice_take(&text, "\xe2\x88\x92"));
+    (void)(slice_take(&text, ".") || slice_take(&text, ","));
     return text.size > 0 && *text.data >= '0' && *text.data <= '9';
 }
 

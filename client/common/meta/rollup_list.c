@@ -13,21 +13,13 @@ static void put_query(const struct rollup *rollup, struct bytes *out)
         bytes_put_string(out, parts[i].data, parts[i].size);
 }
 
-static struct slice get_text(struct reader *reader, size_t size_max, bool may_be_empty)
-{
-    struct slice text = reader_slice(reader, size_max);
-
-    reader->bad |= text.size == 0 ? !may_be_empty : memchr(text.data, 0, text.size) != NULL;
-    return text;
-}
-
 static void get_query(struct reader *reader, bool only_key, struct rollup *rollup)
 {
-    rollup->database = get_text(reader, NAME_SIZE_MAX, false);
-    rollup->name = get_text(reader, ROLLUP_NAME_MAX, false);
-    rollup->source = get_text(reader, NAME_SIZE_MAX, only_key);
-    rollup->target = get_text(reader, NAME_SIZE_MAX, only_key);
-    rollup->text = get_text(reader, ROLLUP_TEXT_MAX, only_key);
+    rollup->database = reader_text(reader, 1, NAME_SIZE_MAX);
+    rollup->name = reader_text(reader, 1, ROLLUP_NAME_MAX);
+    rollup->source = reader_text(reader, only_key ? 0 : 1, NAME_SIZE_MAX);
+    rollup->target = reader_text(reader, only_key ? 0 : 1, NAME_SIZE_MAX);
+    rollup->text = reader_text(reader, only_key ? 0 : 1, ROLLUP_TEXT_MAX);
 }
 
 /* ---- Reading ------------------------------------------------------------------------------- */

@@ -8,18 +8,6 @@
 
 /* ---- The URI ------------------------------------------------------------------------------- */
 
-/* Take `text` off the start of `rest`. */
-static bool skip(struct slice *rest, const char *text)
-{
-    size_t size = strlen(text);
-
-    if (rest->size < size || memcmp(rest->data, text, size) != 0)
-        return false;
-    rest->data += size;
-    rest->size -= size;
-    return true;
-}
-
 /* Take one name of 1 to `max` bytes, up to a '/' or the end. Names of dots alone would be steps in
  * a path. */
 static bool take_name(struct slice *rest, size_t max, struct slice *ret_name)
@@ -63,9 +51,9 @@ enum err identity_parse(const char *uri, size_t size, struct identity *ret_ident
     struct slice rest = {uri, size}, domain, site, name;
     bool node = false;
 
-    if (!skip(&rest, "spiffe://") || !take_name(&rest, IDENTITY_DOMAIN_MAX, &domain) ||
-        !skip(&rest, "/site/") || !take_name(&rest, IDENTITY_NAME_MAX, &site) ||
-        !((node = skip(&rest, "/node/")) || skip(&rest, "/client/")) ||
+    if (!slice_take(&rest, "spiffe://") || !take_name(&rest, IDENTITY_DOMAIN_MAX, &domain) ||
+        !slice_take(&rest, "/site/") || !take_name(&rest, IDENTITY_NAME_MAX, &site) ||
+        !((node = slice_take(&rest, "/node/")) || slice_take(&rest, "/client/")) ||
         !take_name(&rest, IDENTITY_NAME_MAX, &name) || rest.size > 0 ||
         (node && !parse_node(name, &identity.node)))
         return err_set(ERR_INVALID,

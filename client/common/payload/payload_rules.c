@@ -137,16 +137,6 @@ static enum err take(struct reading *reading, const char *what, size_t size_max,
     return ERR_OK;
 }
 
-/* Returns `count` if it is none of them. */
-static unsigned index_of(struct slice word, const char *const *words, unsigned count)
-{
-    unsigned at = 0;
-
-    while (at < count && !slice_equal(word, slice_from_text(words[at])))
-        at++;
-    return at;
-}
-
 /* ---- Keys ---------------------------------------------------------------------------------- */
 
 enum err payload_rules_check_pattern(const char *pattern)
@@ -310,7 +300,7 @@ static enum err read_units(struct reading *reading)
     static const char *const words[PAYLOAD_UNITS_END] = {"unnamed", "repeated", "always"};
 
     reading->rule->units =
-        (enum payload_units)index_of(reading->node->text, words, PAYLOAD_UNITS_END);
+        (enum payload_units)slice_index_in(reading->node->text, words, PAYLOAD_UNITS_END);
     if (reading->rule->units == PAYLOAD_UNITS_END)
         return err_set(ERR_INVALID, "expected unnamed, repeated or always");
     print(reading, words[reading->rule->units]);
@@ -325,7 +315,7 @@ static enum err read_disable(struct reading *reading)
     bool is_valid = list->kind == YAML_LIST;
 
     for (uint32_t i = 0; is_valid && i < list->count; i++) {
-        unsigned at = index_of(list->items[i]->text, words, count);
+        unsigned at = slice_index_in(list->items[i]->text, words, count);
 
         reading->node = list->items[i];
         is_valid = at < count;
@@ -359,7 +349,8 @@ static enum err read_key(struct reading *reading, enum key key)
     case DATABASE:
         return take(reading, "a name", NAME_SIZE_MAX - 1, &rule->rule.database);
     case FORMAT:
-        rule->format = (enum payload_format)index_of(reading->node->text, formats, PAYLOAD_FORMATS);
+        rule->format =
+            (enum payload_format)slice_index_in(reading->node->text, formats, PAYLOAD_FORMATS);
         if (rule->format == PAYLOAD_FORMATS)
             return err_set(ERR_INVALID,
                            "\"%s\" is not one of auto, json, senml, line, text, edgex, sparkplug",
@@ -510,7 +501,7 @@ static enum err read_rule(struct reading *reading)
     if (node->kind != YAML_MAPPING)
         return err_set(ERR_INVALID, "expected {topic: ..., table: ...}");
     for (uint32_t at = 0; at < node->count; at += 2) {
-        enum key key = (enum key)index_of(node->items[at]->text, keys, KEYS);
+        enum key key = (enum key)slice_index_in(node->items[at]->text, keys, KEYS);
         enum err err;
 
         reading->node = node->items[at];

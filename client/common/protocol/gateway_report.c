@@ -8,22 +8,6 @@ enum { LABEL_MAX = 255 };
 
 #define SOURCES_KIND "running" /* The word that precedes the description of the sources. */
 
-static struct slice get_text(struct reader *reader, size_t min, size_t max)
-{
-    struct slice text = reader_slice(reader, max);
-
-    reader->bad |= text.size < min || (text.size > 0 && memchr(text.data, 0, text.size) != NULL);
-    return text;
-}
-
-/* `ret_text` has space for `max` bytes and a NUL. */
-static void copy_text(struct reader *reader, size_t min, size_t max, char *ret_text)
-{
-    struct slice text = get_text(reader, min, max);
-
-    (void)snprintf(ret_text, max + 1, "%.*s", (int)text.size, text.size > 0 ? text.data : "");
-}
-
 void gateway_report_put(const struct gateway_report *report, struct bytes *out)
 {
     bytes_put_u64(out, report->process);
@@ -46,9 +30,9 @@ enum err gateway_report_get(struct slice bytes, struct gateway_report *ret_repor
         bool is_known = slice_is(reader_slice(&reader, LABEL_MAX), SOURCES_KIND);
 
         reader.bad |= !is_known;
-        copy_text(&reader, 1, NAME_SIZE_MAX, ret_report->database);
-        copy_text(&reader, 0, GATEWAY_REPORT_HOST_MAX, ret_report->host);
-        copy_text(&reader, 0, GATEWAY_REPORT_EXAMPLE_MAX, ret_report->example);
+        reader_copy_text(&reader, 1, NAME_SIZE_MAX, ret_report->database);
+        reader_copy_text(&reader, 0, GATEWAY_REPORT_HOST_MAX, ret_report->host);
+        reader_copy_text(&reader, 0, GATEWAY_REPORT_EXAMPLE_MAX, ret_report->example);
         ret_report->sources = reader_u32(&reader);
     }
     return reader_done(&reader) ? ERR_OK : err_set(ERR_INVALID, "malformed report of a gateway");
@@ -70,16 +54,16 @@ enum err gateway_report_get_plan(struct slice bytes, struct gateway_plan *ret_pl
 {
     struct reader reader = reader_on(bytes.data, bytes.size);
 
-    ret_plan->database = get_text(&reader, 1, NAME_SIZE_MAX);
-    ret_plan->site = get_text(&reader, 1, NAME_SIZE_MAX);
-    ret_plan->client = get_text(&reader, 1, LABEL_MAX);
+    ret_plan->database = reader_text(&reader, 1, NAME_SIZE_MAX);
+    ret_plan->site = reader_text(&reader, 1, NAME_SIZE_MAX);
+    ret_plan->client = reader_text(&reader, 1, LABEL_MAX);
     ret_plan->every_ms = reader_u32(&reader);
     ret_plan->count = 0;
     while (reader_left(&reader) > 0 && ret_plan->count < GATEWAY_PLAN_MEMBERS_MAX) {
         struct gateway_member *member = &ret_plan->members[ret_plan->count++];
 
-        member->name = get_text(&reader, 1, LABEL_MAX);
-        member->address = get_text(&reader, 0, LABEL_MAX);
+        member->name = reader_text(&reader, 1, LABEL_MAX);
+        member->address = reader_text(&reader, 0, LABEL_MAX);
     }
     return reader_done(&reader) && ret_plan->every_ms >= GATEWAY_PLAN_EVERY_MIN_MS
                ? ERR_OK

@@ -181,9 +181,8 @@ static const char *copy_text(struct slice text, struct bytes *room)
 
 static const char *get_text(struct reader *r, size_t size_min, size_t size_max, struct bytes *room)
 {
-    struct slice text = reader_slice(r, size_max);
+    struct slice text = reader_text(r, size_min, size_max);
 
-    r->bad = r->bad || text.size < size_min || memchr(text.data, 0, text.size) != NULL;
     return r->bad ? "" : copy_text(text, room);
 }
 

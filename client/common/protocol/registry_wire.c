@@ -4,15 +4,6 @@
 
 enum { FLAG_FIRST = 1, FLAG_SHARED = 2, FLAGS_END = 4 };
 
-/* Read a name. It must not contain a NUL, because names end up in C strings. */
-static struct slice get_name(struct reader *reader, size_t max)
-{
-    struct slice name = reader_slice(reader, max);
-
-    reader->bad |= memchr(name.data, 0, name.size) != NULL;
-    return name;
-}
-
 static struct slice get_hops(struct reader *reader)
 {
     struct slice hops = reader_slice(reader, REGISTRY_HOPS_MAX * sizeof(struct registry_hop));
@@ -56,14 +47,14 @@ void registry_wire_get_source(struct reader *reader, struct registry_source *ret
                            &ret->takeover,     &ret->parent};
     unsigned state, flags;
 
-    ret->into = get_name(reader, NAME_SIZE_MAX);
-    ret->tag = get_name(reader, REGISTRY_TAG_MAX);
-    ret->name = get_name(reader, REGISTRY_NAME_MAX);
-    ret->database = get_name(reader, NAME_SIZE_MAX);
-    ret->host = get_name(reader, REGISTRY_NAME_MAX);
-    ret->table = get_name(reader, NAME_SIZE_MAX);
-    ret->field = get_name(reader, NAME_SIZE_MAX);
-    ret->storage = get_name(reader, NAME_SIZE_MAX);
+    ret->into = reader_text(reader, 0, NAME_SIZE_MAX);
+    ret->tag = reader_text(reader, 0, REGISTRY_TAG_MAX);
+    ret->name = reader_text(reader, 0, REGISTRY_NAME_MAX);
+    ret->database = reader_text(reader, 0, NAME_SIZE_MAX);
+    ret->host = reader_text(reader, 0, REGISTRY_NAME_MAX);
+    ret->table = reader_text(reader, 0, NAME_SIZE_MAX);
+    ret->field = reader_text(reader, 0, NAME_SIZE_MAX);
+    ret->storage = reader_text(reader, 0, NAME_SIZE_MAX);
     ret->hops = get_hops(reader);
     for (size_t i = 0; i < sizeof numbers / sizeof *numbers; i++)
         *numbers[i] = reader_varint(reader);
@@ -102,14 +93,14 @@ static void get_uplink(struct reader *reader, struct registry_request *request)
 {
     struct reader tables;
 
-    request->database = get_name(reader, NAME_SIZE_MAX);
-    request->name = get_name(reader, REGISTRY_NAME_MAX);
+    request->database = reader_text(reader, 0, NAME_SIZE_MAX);
+    request->name = reader_text(reader, 0, REGISTRY_NAME_MAX);
     request->tables = reader_slice(reader, REGISTRY_TABLES_SIZE_MAX);
     request->version = reader_u64(reader);
     request->state = reader_slice(reader, REGISTRY_STATE_MAX);
     tables = reader_on(request->tables.data, request->tables.size);
     while (reader_left(&tables) > 0)
-        (void)get_name(&tables, NAME_SIZE_MAX);
+        (void)reader_text(&tables, 0, NAME_SIZE_MAX);
     reader->bad |= tables.bad || request->database.size == 0 || request->name.size == 0;
 }
 
@@ -128,7 +119,7 @@ enum err registry_wire_get_request(struct slice bytes, struct registry_request *
         registry_wire_get_source(&reader, &request.source);
         request.insists = reader_bool(&reader);
     } else if (op == REGISTRY_LIST) {
-        request.database = get_name(&reader, NAME_SIZE_MAX);
+        request.database = reader_text(&reader, 0, NAME_SIZE_MAX);
     } else {
         request.id = reader_u64(&reader);
     }
@@ -167,7 +158,7 @@ enum err registry_wire_get_view(struct slice bytes, struct registry_view *ret)
     view.version = reader_u64(&reader);
     view.state = reader_slice(&reader, REGISTRY_STATE_MAX);
     view.missing_count = reader_u32(&reader);
-    view.missing = get_name(&reader, NAME_SIZE_MAX);
+    view.missing = reader_text(&reader, 0, NAME_SIZE_MAX);
     view.upstream = get_hops(&reader);
     if (!reader_done(&reader))
         return err_set(ERR_INVALID, "REGISTRY: malformed response of %zu bytes", bytes.size);

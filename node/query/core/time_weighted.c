@@ -7,6 +7,7 @@
 #include "node/query/core/row_reader.h"
 #include "storage/base/integers.h"
 #include "storage/block/key_map.h"
+#include "storage/scan/scan_value.h"
 
 enum {
     STEP_WORK = 1 << 17, /* A step updates about this many cells. */
@@ -173,17 +174,6 @@ static void seek_window(struct time_weighted *job)
 
 /* ---- Values -------------------------------------------------------------------------------- */
 
-static struct scan_value value_at(const struct points *points, uint32_t row)
-{
-    struct scan_value value = {.type = points->type, .bits = points->bits[row]};
-
-    if (value.type == FIELD_STRING) {
-        value.size = column_string_size(points->bits[row]);
-        value.text = value.size > 0 ? points->text + column_string_offset(points->bits[row]) : "";
-    }
-    return value;
-}
-
 static void add_value(struct cell *cell, struct scan_value state, struct scan_value value,
                       double weight)
 {
@@ -237,7 +227,7 @@ static enum err take_rows(struct time_weighted *job, struct source *source)
         if (has_value && max_age_ns > 0)
             job->until_ns = min_i64(job->until_ns, windows_shift(time_ns, 1, max_age_ns));
         if (has_value && from_ns < job->until_ns)
-            err = hold(job, value_at(run->columns, source->at), from_ns);
+            err = hold(job, scan_value_at(run->columns, source->at), from_ns);
         source->at += !has_value || from_ns >= job->until_ns;
         job->work += job->task.rule_count;
     }

@@ -18,7 +18,7 @@
 /** Read the decompressed size of a block, which is at most 22 times its own. Fails with
  * ERR_INVALID. */
 MUST_CHECK enum err snappy_size(struct slice block, size_t *ret_size);
-/** Decompress a block into the `size` bytes that snappy_size() has returned. Fails with ERR_INVALID. */
+/** Decompress a block into `size` bytes, as snappy_size() says. Fails with ERR_INVALID. */
 MUST_CHECK enum err snappy_unpack(struct slice block, char *out, size_t size);
 /** Append less than 4 GiB, uncompressed, to a block that began with its size as a varint. */
 void snappy_put_literal(struct bytes *out, struct slice piece);

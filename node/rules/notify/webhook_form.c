@@ -47,16 +47,6 @@ static const char *const format_texts[WEBHOOK_FORMATS] = {
 
 /* ---- JSON ---------------------------------------------------------------------------------- */
 
-/* Returns `count` if the text is not among the names. */
-static unsigned index_of(struct slice text, const char *const *names, unsigned count)
-{
-    unsigned at = 0;
-
-    while (at < count && !slice_is(text, names[at]))
-        at++;
-    return at;
-}
-
 static enum err check_secret(enum webhook_secret secret, struct slice text)
 {
     bool is_line = text.size <= NOTIFIER_SECRET_MAX;
@@ -72,7 +62,7 @@ static enum err check_secret(enum webhook_secret secret, struct slice text)
 
 static enum err read_member(struct json_text *json, struct slice name, struct webhook_form *form)
 {
-    enum webhook_secret secret = index_of(name, keys, WEBHOOK_SECRETS);
+    enum webhook_secret secret = slice_index_in(name, keys, WEBHOOK_SECRETS);
     bool is_string = json_text_peek(json) == '"';
     struct slice value;
 
@@ -85,9 +75,9 @@ static enum err read_member(struct json_text *json, struct slice name, struct we
                    : err_set(ERR_INVALID, "send_resolved: expected true or false");
     }
     if (slice_is(name, "format")) {
-        form->format = index_of(value, format_names, WEBHOOK_FORMATS);
+        form->format = slice_index_in(value, format_names, WEBHOOK_FORMATS);
     } else if (slice_is(name, "login")) {
-        form->login = index_of(value, login_names, WEBHOOK_LOGINS);
+        form->login = slice_index_in(value, login_names, WEBHOOK_LOGINS);
     } else if (secret < WEBHOOK_SECRETS && is_string) {
         form->secrets[secret] = value;
         return check_secret(secret, value);

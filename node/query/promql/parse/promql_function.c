@@ -50,19 +50,12 @@ enum promql_function promql_function_find(struct slice name, bool in_duration)
     return PROMQL_FN_NONE;
 }
 
-static bool is_among(struct slice name, const char *const *names)
-{
-    while (*names != NULL && !slice_equal(name, slice_from_text(*names)))
-        names++;
-    return *names != NULL;
-}
-
 const char *promql_function_refusal(struct slice name)
 {
-    if (is_among(name, for_native_histograms))
+    if (slice_is_one_of(name, for_native_histograms))
         return "needs native histograms, which are not supported: use the series _bucket, _sum and "
                "_count of a classic histogram";
-    if (is_among(name, experimental))
+    if (slice_is_one_of(name, experimental))
         return "is experimental in Prometheus and not supported";
     if (slice_equal(name, slice_from_text("holt_winters")))
         return "was removed in Prometheus 3 and is not supported: use predict_linear or "
