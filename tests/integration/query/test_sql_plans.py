@@ -30,7 +30,7 @@ def database(site):
         for table in "ab" for device in range(DEVICES) for step in range(STEPS))
     lines += "".join(f"many,id=n{n},kind={n if n % 2 else 'x'} f={n} 1\n" for n in range(400)).encode()
     lines += b"words,w=\x80'\\x f=1 1\nwords,w=\xc3\xb6 f=2 1\nwords,w=\xc3\x83\xc2\xb6 f=4 1\n"
-    lines += b"".join(b"mixed,w=%s f=1 1\n" % b"".join(spelling) for word in ("ü温°", "äöüß€")
+    lines += b"".join(b"mixed,w=%s f=1 1\n" % b"".join(spelling) for word in ("ü温°", "äöü€ß", "ß€")
                       for spelling in itertools.product(*({c.encode(), c.encode("cp1252", "ignore") or c.encode()}
                                                           for c in word)))
     done = site.run("write", "--db", "plant", "--encoding", "bytes", "--precision", "s", text=False, data=lines)
@@ -221,10 +221,11 @@ def test_both_spellings_of_a_text_match_and_no_other(sql):
         assert sql(f"SELECT sum(f) FROM words WHERE w NOT IN (%s, {padding})", word) == [(7 - value,)]
 
 
-@pytest.mark.parametrize("word, spellings", [("ü温°", 4), ("äöüß€", 32)])
+@pytest.mark.parametrize("word, spellings", [("ü温°", 4), ("äöü€ß", 32), ("ß€", 3)])
 def test_text_finds_every_mixture_of_latin1_and_utf8(sql, word, spellings):
+    """The two bytes of "ß€" in Latin-1 are another character in UTF-8."""
     assert sql("SELECT count(*) FROM mixed WHERE w = %s", word) == [(spellings,)]
-    assert sql("SELECT count(*) FROM mixed WHERE w <> %s", word) == [(36 - spellings,)]
+    assert sql("SELECT count(*) FROM mixed WHERE w <> %s", word) == [(40 - spellings,)]
 
 
 @pytest.mark.parametrize("code", [*range(1, 32), *b"\"#$'/;\\", 127])
