@@ -31,7 +31,7 @@ Test(snappy, a_block_is_unpacked_whole_or_refused)
         {BYTES("\7\4xy\5\0"), NULL},
         {BYTES("\6\4xy\5\2"), NULL},
         {BYTES("\7\4xy\5"), NULL},
-        {BYTES("\1\xfc\xff\xff\xff\xff\0x"), NULL},
+        {BYTES("\1\xfc\xfe\xff\xff\xff\0x"), NULL},
         {BYTES("\xff\xff\xff\xff\7\0x"), NULL},
     };
 
