@@ -31,6 +31,7 @@ static const char *const kind_names[PROBLEM_KINDS] = {
     [PROBLEM_SITE_SILENT] = "site_silent",
     [PROBLEM_LINK] = "link",
     [PROBLEM_STALLS] = "stalls",
+    [PROBLEM_METADATA] = "metadata",
 };
 
 json_t *problem_text(const char *text)

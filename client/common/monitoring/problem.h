@@ -48,6 +48,7 @@ enum problem_kind {
     PROBLEM_SITE_SILENT,
     PROBLEM_LINK,
     PROBLEM_STALLS,
+    PROBLEM_METADATA,
     PROBLEM_KINDS
 };
 
@@ -91,7 +92,7 @@ void problem_sort(json_t *list);
 /** A JSON string for a text that need not be UTF-8. NULL: no memory. */
 json_t *problem_text(const char *text);
 
-/* A member that is missing, as in the status of an older release, reads as 0, false or "". */
+/* A member that is missing reads as 0, false or "". */
 
 static inline int64_t problem_integer(const json_t *object, const char *key)
 {

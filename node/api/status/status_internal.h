@@ -127,6 +127,14 @@ json_t *status_problems_tick(struct worker *worker);
 json_t *status_problems_json(struct worker *worker, const struct access_key *key, json_t *status);
 void status_problems_metrics(struct worker *worker, struct bytes *out);
 
+/** On worker 0, every second: add a finding if this node's metadata differs from the others'. */
+void status_digest_add(const struct node *node, json_t *list);
+
+enum { STATUS_NODES_TEXT_SIZE = MEMBERS_MAX * 24 };
+/** Write "node 1" or "nodes 1, 2". `count` is not 0. */
+void status_name_nodes(const uint64_t *servers, uint32_t count,
+                       char ret_text[STATUS_NODES_TEXT_SIZE]);
+
 /** On worker 0, every second: report the problems of this node's tasks to all nodes. */
 void status_share_send(struct worker *worker, uint64_t now_ms);
 

@@ -255,6 +255,7 @@ static json_t *find_of_flows(struct worker *worker, const json_t *facts)
         token_watch_add_findings(worker, site.list);
         status_hold_add(&hold, site.list, worker_now_ms());
     }
+    status_digest_add(worker->node, site.list);
     status_credentials_add(worker->node, site.now_s, site.list);
     (void)report_table_each(REPORT_FUTURE_ROWS, worker_now_ms(), add_future_rows, site.list);
     (void)report_table_each(REPORT_FOLLOWER, worker_now_ms(), add_late_follower, site.list);

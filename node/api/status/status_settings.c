@@ -9,21 +9,26 @@
 #include "node/cluster/health/peer_settings.h"
 #include "storage/base/metric.h"
 
+void status_name_nodes(const uint64_t *servers, uint32_t count,
+                       char ret_text[STATUS_NODES_TEXT_SIZE])
+{
+    const char *start = count > 1 ? "nodes" : "node";
+    size_t size = 0;
+
+    for (uint32_t i = 0; i < count; i++)
+        size += (size_t)snprintf(ret_text + size, STATUS_NODES_TEXT_SIZE - size, "%s %" PRIu64,
+                                 i == 0 ? start : ",", servers[i]);
+}
+
 static json_t *difference_json(uint32_t setting, const uint64_t *servers, uint32_t count)
 {
     const char *name = shared_settings_name(setting);
-    char ids[MEMBERS_MAX * 24], detail[sizeof ids + 256];
+    char ids[STATUS_NODES_TEXT_SIZE], detail[sizeof ids + 256];
     json_t *nodes = json_array();
-    size_t size = 0;
 
-    for (uint32_t i = 0; i < count; i++) {
-        size += (size_t)snprintf(ids + size, sizeof ids - size, "%s %" PRIu64,
-                                 i > 0       ? ","
-                                 : count > 1 ? "nodes"
-                                             : "node",
-                                 servers[i]);
+    status_name_nodes(servers, count, ids);
+    for (uint32_t i = 0; i < count; i++)
         (void)json_array_append_new(nodes, json_integer((json_int_t)servers[i]));
-    }
     if (setting == SHARED_ACCESS)
         (void)snprintf(detail, sizeof detail,
                        "the site is open to clients without credentials through %s: give all nodes "

@@ -1,10 +1,12 @@
 #include <criterion/criterion.h>
+#include <stdlib.h>
 
 #include "client/common/monitoring/problem_flow.h"
 #include "node/api/status/status_health.h"
 #include "node/api/status/status_tasks.h"
 
-#define PROBLEM(kind) "{\"kind\":\"" kind "\",\"database\":\"d\",\"name\":\"\",\"error\":\"why\"}"
+#define REPORT(members) "{\"findings\":[]," members "}"
+#define PROBLEM(kind)   "{\"kind\":\"" kind "\",\"database\":\"d\",\"name\":\"\",\"error\":\"why\"}"
 
 static enum err put(uint64_t server, const char *report, uint64_t now_ms)
 {
@@ -26,26 +28,43 @@ static json_int_t servers(uint64_t now_ms)
 
 Test(status_tasks, a_report_counts_until_it_is_replaced_or_too_old)
 {
-    cr_assert_eq(put(1, "{\"rules\":1,\"problems\":[" PROBLEM("rule") "]}", 1000), ERR_OK);
-    cr_assert_eq(put(2, "{\"rules\":1,\"problems\":[" PROBLEM("rule_file") "]}", 2000), ERR_OK);
+    cr_assert_eq(put(1, REPORT("\"rules\":1,\"problems\":[" PROBLEM("rule") "]"), 1000), ERR_OK);
+    cr_assert_eq(put(2, REPORT("\"problems\":[" PROBLEM("rule_file") "]"), 2000), ERR_OK);
     cr_assert_eq(servers(2000), 12);
-    cr_assert_eq(status_tasks_rule_files(1, 2000), STATUS_RULE_FILES_VALID);
-    cr_assert_eq(status_tasks_rule_files(2, 2000), STATUS_RULE_FILES_INVALID);
-    cr_assert_eq(status_tasks_rule_files(3, 2000), STATUS_RULE_FILES_NONE);
+    cr_assert_eq(status_tasks_summary(1, 2000).rules, 1);
+    cr_assert_eq(status_tasks_summary(1, 2000).digest.form, 0, "as from release 0.14.0");
+    cr_assert_not(status_tasks_summary(1, 2000).has_invalid_rule_file);
+    cr_assert(status_tasks_summary(2, 2000).has_invalid_rule_file);
+    cr_assert_eq(status_tasks_summary(3, 2000).rules, 0);
     cr_assert_eq(servers(1000 + STATUS_TASKS_VALID_MS), 2);
-    cr_assert_eq(status_tasks_rule_files(1, 1000 + STATUS_TASKS_VALID_MS), STATUS_RULE_FILES_NONE);
-    cr_assert_eq(put(2, "{\"rules\":0,\"problems\":[]}", 5000), ERR_OK);
+    cr_assert_eq(status_tasks_summary(1, 1000 + STATUS_TASKS_VALID_MS).rules, 0);
+    cr_assert_eq(put(2, REPORT("\"problems\":[]"), 5000), ERR_OK);
     cr_assert_eq(servers(5000), 0);
-    cr_assert_eq(status_tasks_rule_files(2, 5000), STATUS_RULE_FILES_NONE);
+    cr_assert_not(status_tasks_summary(2, 5000).has_invalid_rule_file);
+}
+
+Test(status_tasks, a_summary_arrives_under_the_keys_that_other_releases_know)
+{
+    struct status_tasks_summary summary = {3, true, .digest = {1, 70, INT64_MAX}};
+    char *report = status_tasks_report(summary, json_array(), json_object(), 1);
+
+    cr_assert_str_eq(report, "{\"rules\":3,\"no_settings\":true,\"meta_form\":1,\"meta_index\":70,"
+                             "\"meta_hash\":9223372036854775807,\"problems\":[],\"findings\":[],"
+                             "\"health\":{},\"wanted\":[],\"senders\":[]}");
+    cr_assert_eq(put(1, report, 1), ERR_OK);
+    summary = status_tasks_summary(1, 1);
+    cr_assert(summary.lacks_settings && summary.digest.hash == INT64_MAX);
+    free(report);
 }
 
 Test(status_tasks, the_health_in_a_report_outlasts_it_and_has_its_true_sender_and_age)
 {
     json_t *reports;
 
-    cr_assert_eq(put(2, "{\"problems\":[],\"health\":{\"server\":9,\"age_ms\":0}}", 1000), ERR_OK);
-    cr_assert_eq(put(3, "{\"problems\":[],\"health\":[1]}", 1000), ERR_OK);
-    cr_assert_eq(put(4, "{\"problems\":[]}", 1000), ERR_OK);
+    cr_assert_eq(put(2, REPORT("\"problems\":[],\"health\":{\"server\":9,\"age_ms\":0}"), 1000),
+                 ERR_OK);
+    cr_assert_eq(put(3, REPORT("\"problems\":[],\"health\":[1]"), 1000), ERR_OK);
+    cr_assert_eq(put(4, REPORT("\"problems\":[]"), 1000), ERR_OK);
     reports = status_health_json(9000);
     cr_assert_eq(json_array_size(reports), 1);
     cr_assert_eq(problem_integer(json_array_get(reports, 0), "server"), 2);
@@ -59,17 +78,22 @@ Test(status_tasks, the_health_in_a_report_outlasts_it_and_has_its_true_sender_an
 Test(status_tasks, reports_of_former_members_are_replaced)
 {
     for (uint64_t server = 100; server > 0; server--)
-        cr_assert_eq(put(server, "{\"problems\":[" PROBLEM("later") "]}", 200000 - 2000 * server),
-                     ERR_OK);
+        cr_assert_eq(
+            put(server, REPORT("\"problems\":[" PROBLEM("later") "]"), 200000 - 2000 * server),
+            ERR_OK);
     cr_assert_eq(servers(200000), 1);
 }
 
 Test(status_tasks, a_malformed_report_changes_nothing)
 {
-    static const char *const reports[] = {"", "[]", "{\"problems\":1}", "{\"problems\":[1]}",
-                                          "{\"problems\":[{\"kind\":1}]}"};
+    static const char *const reports[] = {"",
+                                          "[]",
+                                          "{\"problems\":[]}",
+                                          REPORT("\"problems\":1"),
+                                          REPORT("\"problems\":[1]"),
+                                          REPORT("\"problems\":[{\"kind\":1}]")};
 
-    cr_assert_eq(put(1, "{\"problems\":[" PROBLEM("rule") "]}", 1), ERR_OK);
+    cr_assert_eq(put(1, REPORT("\"problems\":[" PROBLEM("rule") "]"), 1), ERR_OK);
     for (size_t i = 0; i < sizeof reports / sizeof *reports; i++)
         cr_expect_eq(put(1, reports[i], 2), ERR_INVALID, "%s", reports[i]);
     cr_assert_eq(servers(2), 1);
