@@ -71,6 +71,7 @@ static struct kind {
     [REPORT_RULE_FLOWS] = KIND(.what = "rule groups", .count_max = 1),
     [REPORT_ROLLUPS] = KIND(.what = "continuous queries", .count_max = 1),
     [REPORT_UPLINKS] = KIND(.what = "uplinks", .count_max = NODE_GROUPS_MAX),
+    [REPORT_RATES] = KIND(.what = "rates", .count_max = 1),
     [REPORT_FINDINGS] = KIND(.what = "flows", .count_max = 3),
     [REPORT_NODE] = KIND(.what = "other nodes", .count_max = SITE_NODES_MAX + 1),
     [REPORT_HEALTH] = KIND(.what = "links of other nodes", .count_max = SITE_NODES_MAX + 1),

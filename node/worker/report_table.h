@@ -48,6 +48,7 @@ enum report_kind {
     REPORT_RULE_FLOWS, /* node/rules/schedule/ruler_flows.h */
     REPORT_ROLLUPS,    /* node/rollups/state/rollup_status.h */
     REPORT_UPLINKS,    /* node/api/status/status_uplinks.c */
+    REPORT_RATES,      /* node/api/status/status_rates.c */
     REPORT_FINDINGS,   /* node/api/status/status_problems.c */
     REPORT_NODE,       /* node/api/status/status_tasks.h */
     REPORT_HEALTH,     /* node/api/status/status_health.h */

@@ -2,9 +2,10 @@
  * Decodes untrusted bytes as a response about marks, as saved marks, and as a log entry with the
  * request in it. A shard must be able to save and reload whatever it accepts.
  */
+#include <stdlib.h>
 #include <string.h>
 
-#include "client/common/protocol/mark_status.h"
+#include "client/common/monitoring/mark_status.h"
 #include "storage/base/buf.h"
 #include "storage/base/check.h"
 #include "storage/snapshot/marks.h"
@@ -13,11 +14,15 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
 static void show(const struct bytes *list)
 {
-    json_t *uplinks = mark_status_json(list, 1, 0);
+    struct mark_statuses sums;
     struct bytes text = {0};
+    json_t *uplinks;
 
+    CHECK(mark_status_sum(list, 1, 0, &sums));
+    uplinks = mark_status_json(&sums);
     CHECK(uplinks != NULL);
-    mark_status_metrics(uplinks, &text);
+    mark_status_metrics(&sums, &text);
+    free(sums.items);
     bytes_fini(&text);
     json_decref(uplinks);
 }

@@ -1,12 +1,11 @@
 /*
- * Fuzzes the stored ledger of problems, and the statuses and findings that go into the list. The
+ * Fuzzes the stored ledger of problems, and the surveys and findings that go into the list. The
  * same bytes serve as each. An update must leave a ledger that can be read.
  */
 #include <stdlib.h>
 #include <string.h>
 
-#include "client/common/monitoring/problem_flow.h"
-#include "client/common/monitoring/problem_status.h"
+#include "client/common/monitoring/problem_health.h"
 #include "node/site/config/config_ledger.h"
 #include "storage/base/check.h"
 
@@ -16,14 +15,20 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
 static json_t *find(const json_t *status)
 {
-    struct problem_origin origin = {.list = json_array(), .now_s = NOW_S};
+    struct survey *survey = survey_read(status);
+    json_t *list = json_array();
 
-    problem_status_add_node(origin.list, status);
-    problem_status_add_site(origin.list, status);
-    problem_flow_add_uplinks(origin, json_object_get(status, "uplinks"));
-    problem_flow_add_dropped(origin, json_object_get(status, "dropped_unread"));
-    (void)json_array_extend(origin.list, json_object_get(status, "findings"));
-    return origin.list;
+    CHECK(survey != NULL);
+    problem_health_add(list, survey);
+    for (uint32_t at = 0; at < survey->count; at++) {
+        uint64_t server = survey->nodes[at].server;
+
+        if (problem_health_is_silent(survey, server) || !problem_health_is_cut_off(survey, server))
+            (void)problem_health_add_down(list, server, "");
+    }
+    free(survey);
+    (void)json_array_extend(list, json_object_get(status, "findings"));
+    return list;
 }
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)

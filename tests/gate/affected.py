@@ -80,7 +80,7 @@ SUBJECTS = {
                           "operate/page_webhooks query/dashboards",
     "node/api/ports": "operate/access operate/descriptors write/binary_rows write/leader_hint write/line_ports "
                       "write/messages",
-    "node/api/status": "operate/fleet_view operate/problems operate/senders operate/shared_settings "
+    "node/api/status": "operate/fleet_view operate/metadata operate/problems operate/senders operate/shared_settings "
                        "operate/sick_parts operate/status_shape operate/task_status operate/week",
     "node/cluster": "concepts/chaos concepts/faults concepts/leaders concepts/snapshots operate/copies "
                     "operate/identity operate/upgrade",
@@ -88,7 +88,7 @@ SUBJECTS = {
     "node/cluster/membership": "operate/arbiter operate/chaos_members operate/cluster_command operate/joining "
                                "operate/learning operate/moves",
     "node/cluster/meta": "concepts/names concepts/policies concepts/types operate/drop_numbers operate/leases "
-                         "operate/quotas operate/stored_sites operate/upgrade",
+                         "operate/metadata operate/quotas operate/stored_sites operate/upgrade",
     "node/cluster/repair": "concepts/partial_site operate/damage operate/recovery operate/rejoin operate/repair*",
     "node/cluster/routing": "concepts/leaders query/cancel query/follower_scans query/query_hops write/workers",
     "node/cluster/shard": "concepts/aging concepts/compaction concepts/kill_points concepts/model concepts/retention "

@@ -14,7 +14,7 @@
 #include "client/cli/common/cli_size.h"
 #include "client/cli/common/cli_time.h"
 #include "client/cli/output/cli_table.h"
-#include "client/common/protocol/mark_status.h"
+#include "client/common/monitoring/mark_status.h"
 #include "client/lib/client_policy.h"
 #include "client/lib/mark_call.h"
 #include "client/uplink/uplink_record.h"
@@ -89,14 +89,16 @@ enum err cli_uplink_list(struct millrace *m, struct slice storage, json_t **ret_
     uint32_t shards = io_shards(m->io);
     struct bytes *lists = calloc(shards, sizeof *lists);
     json_t *uplinks = NULL;
+    struct mark_statuses sums = {0};
     enum err err = ERR_OK;
 
     if (lists == NULL)
         return err_set(ERR_NO_MEMORY, "the list of uplinks");
     for (; request.shard < shards && err == ERR_OK; request.shard++)
         err = list_shard(m, &request, &lists[request.shard]);
-    if (err == ERR_OK)
-        uplinks = mark_status_json(lists, shards, clk_wall_ns());
+    if (err == ERR_OK && mark_status_sum(lists, shards, clk_wall_ns(), &sums))
+        uplinks = mark_status_json(&sums);
+    free(sums.items);
     for (uint32_t i = 0; i < shards; i++)
         bytes_fini(&lists[i]);
     free(lists);

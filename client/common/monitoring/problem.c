@@ -37,8 +37,10 @@ static const char *const kind_names[PROBLEM_KINDS] = {
 json_t *problem_text(const char *text)
 {
     struct bytes quoted = {0};
-    json_t *json;
+    json_t *json = json_string(text);
 
+    if (json != NULL)
+        return json;
     quoted_text_json(&quoted, slice_from_text(text));
     json = json_loadb((const char *)quoted.data, quoted.size, JSON_DECODE_ANY, NULL);
     bytes_fini(&quoted);

@@ -1,12 +1,12 @@
 /*
  * problem.h - the site's list of problems, as JSON. docs/operate/monitoring.md has its members.
  *
- *    a node's status ---- problem_status.h ----.
- *                                               +--> findings --> config_ledger.h --> the list
- *    records of flows --- problem_flow.h ------'
+ *    a node's facts ----- node/api/status/problem_status.h --.
+ *                                                            +--> findings --> the list
+ *    records of flows --- node/api/status/problem_flow.h ----'
  *
  * A *finding* is a problem as its observer sees it, before the site has added what it remembers:
- * earlier losses, and acknowledgments. It may have these further members:
+ * earlier losses, and acknowledgments (config_ledger.h). It may have these further members:
  *
  *    private    only admins, and the readers of its database, may see its texts
  *    grace_s    it is routine for this long, as during an election, and is not listed until then

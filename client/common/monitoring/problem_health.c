@@ -4,11 +4,10 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "client/common/protocol/site_map.h"
+#include "storage/base/check.h"
 #include "storage/base/integers.h"
 
 enum {
-    NODES_MAX = SITE_NODES_MAX + 1,
     LINKS_LISTED_MAX = 32,
     TEXT_SIZE = 400,
 
@@ -31,47 +30,27 @@ enum {
 /* Later ones say more about the cause: if one end cannot connect, the other gets no response. */
 enum fault { FAULT_NONE, FAULT_UNRELIABLE, FAULT_SILENT, FAULT_UNCONNECTED };
 
-/* The members of the site, in the order of the status. */
-struct survey {
-    size_t count;
-    struct surveyed {
-        int64_t server;
-        const json_t *report; /* Borrowed; NULL: there is none. */
-        bool is_up, runs, stalls;
-    } nodes[NODES_MAX];
-};
-
 /* The worse of what the two ends of a link have observed. */
 struct verdict {
     enum fault fault;
-    int64_t from, to;
-    const json_t *link; /* Borrowed. */
+    uint64_t from, to;
+    const struct survey_link *link; /* Borrowed. */
 };
 
 /* ---- Nodes --------------------------------------------------------------------------------- */
 
-static const json_t *find_server(const json_t *array, int64_t server)
+static bool is_current(const struct survey_node *node)
 {
-    for (size_t at = 0; at < json_array_size(array); at++) {
-        if (problem_integer(json_array_get(array, at), "server") == server)
-            return json_array_get(array, at);
-    }
-    return NULL;
+    return node->report.age_ms <= CURRENT_MS;
 }
 
-static bool is_current(const json_t *report)
-{
-    return report != NULL && problem_integer(report, "age_ms") <= CURRENT_MS;
-}
-
-static bool is_heard(const struct survey *survey, int64_t server)
+bool problem_health_runs(const struct survey *survey, uint64_t server)
 {
     for (size_t at = 0; at < survey->count; at++) {
-        const json_t *report = survey->nodes[at].report;
-        const json_t *heard = is_current(report) ? json_object_get(report, "hears") : NULL;
+        const struct survey_node *node = &survey->nodes[at];
 
-        for (size_t i = 0; i < json_array_size(heard); i++) {
-            if (json_integer_value(json_array_get(heard, i)) == server)
+        for (size_t i = 0; is_current(node) && i < node->report.heard_count; i++) {
+            if (node->report.heard[i] == server)
                 return true;
         }
     }
@@ -79,28 +58,24 @@ static bool is_heard(const struct survey *survey, int64_t server)
 }
 
 /* A single stall is no problem, however long it is. */
-static double repeated_stall_ms(const struct surveyed *node)
+static double repeated_stall_ms(const struct survey_node *node)
 {
-    return (double)problem_integer(node->report, "stalled_ms") -
-           (double)problem_integer(node->report, "longest_stall_ms");
+    return (double)node->report.stalled_ms - (double)node->report.longest_stall_ms;
 }
 
 /* The share of its time in which a node did not run; negative if that is not known. */
-static double stalled_share(const struct surveyed *node)
+static double stalled_share(const struct survey_node *node)
 {
-    int64_t window_ms = problem_integer(node->report, "window_ms");
-
-    return node->is_up && window_ms >= STALL_WINDOW_MS_MIN
-               ? repeated_stall_ms(node) / (double)window_ms
+    return node->is_up && node->report.window_ms >= STALL_WINDOW_MS_MIN
+               ? repeated_stall_ms(node) / (double)node->report.window_ms
                : -1;
 }
 
-static bool stalls(const struct survey *survey, const struct surveyed *node)
+static bool stalls(const struct survey *survey, const struct survey_node *node)
 {
     size_t others = 0, better = 0;
 
-    if (problem_integer(node->report, "stalls") < STALLS_MIN ||
-        repeated_stall_ms(node) < (double)STALLED_MS_MIN)
+    if (node->report.stalls < STALLS_MIN || repeated_stall_ms(node) < (double)STALLED_MS_MIN)
         return false;
     for (size_t at = 0; at < survey->count; at++) {
         double share = stalled_share(&survey->nodes[at]);
@@ -113,66 +88,56 @@ static bool stalls(const struct survey *survey, const struct surveyed *node)
     return 2 * better > others;
 }
 
-static void take_survey(const json_t *status, struct survey *survey)
-{
-    const json_t *nodes = json_object_get(status, "nodes");
-
-    survey->count = min_size(json_array_size(nodes), NODES_MAX);
-    for (size_t at = 0; at < survey->count; at++) {
-        int64_t server = problem_integer(json_array_get(nodes, at), "server");
-
-        survey->nodes[at] =
-            (struct surveyed){.server = server,
-                              .report = find_server(json_object_get(status, "health"), server),
-                              .is_up = problem_flag(json_array_get(nodes, at), "up")};
-    }
-    for (size_t at = 0; at < survey->count; at++) {
-        survey->nodes[at].runs = is_heard(survey, survey->nodes[at].server);
-        survey->nodes[at].stalls = stalls(survey, &survey->nodes[at]);
-    }
-}
-
-static void add_stalls(json_t *list, const struct surveyed *node)
+static void add_stalls(json_t *list, const struct survey_node *node)
 {
     (void)problem_add(
         list,
         (struct problem){.kind = PROBLEM_STALLS,
-                         .server = node->server,
+                         .server = (int64_t)node->server,
                          .remedy = "check its machine for other load, swapping, a CPU limit, "
                                    "overheating, or a hypervisor that pauses it"},
         "it stalls or is starved of CPU time: it did not run for %.0f s of the last %.0f s, far "
         "longer than the other nodes",
-        (double)problem_integer(node->report, "stalled_ms") / 1000,
-        (double)problem_integer(node->report, "window_ms") / 1000);
+        (double)node->report.stalled_ms / 1000, (double)node->report.window_ms / 1000);
 }
 
 /* ---- Links --------------------------------------------------------------------------------- */
 
-static enum fault fault_of(const json_t *link, const struct surveyed *from,
-                           const struct surveyed *to)
+/* NULL: the node reports no trouble with that link. */
+static const struct survey_link *link_of(const struct survey_node *from, uint64_t to)
 {
-    bool is_connected = problem_flag(link, "connected");
-    int64_t silent_s = is_current(from->report) && to->runs ? problem_integer(link, "silent_s") : 0;
+    for (size_t at = 0; at < from->report.link_count && from->server != to; at++) {
+        if (from->report.links[at].server == to)
+            return &from->report.links[at];
+    }
+    return NULL;
+}
 
-    if (!is_connected && silent_s >= CUT_S)
+static enum fault fault_of(const struct survey *survey, const struct survey_link *link,
+                           const struct survey_node *from, const struct survey_node *to)
+{
+    bool to_runs = problem_health_runs(survey, to->server);
+    uint64_t silent_s = is_current(from) && to_runs ? link->silent_s : 0;
+
+    if (!link->is_connected && silent_s >= CUT_S)
         return FAULT_UNCONNECTED;
-    if (silent_s >= SILENT_S && !from->stalls && !to->stalls)
+    if (silent_s >= SILENT_S && !stalls(survey, from) && !stalls(survey, to))
         return FAULT_SILENT;
     /* The same process was there after each outage, so these count even if it seems down now. */
-    if (problem_integer(link, "outages") >= OUTAGES_MIN)
+    if (link->outages >= OUTAGES_MIN)
         return FAULT_UNRELIABLE;
-    if ((from->is_up || from->runs) && (to->is_up || to->runs) &&
-        (problem_integer(link, "lossy_s") >= BAD_SECONDS_MIN ||
-         problem_integer(link, "slow_s") >= BAD_SECONDS_MIN))
+    if ((link->lossy_s >= BAD_SECONDS_MIN || link->slow_s >= BAD_SECONDS_MIN) &&
+        (from->is_up || problem_health_runs(survey, from->server)) && (to->is_up || to_runs))
         return FAULT_UNRELIABLE;
     return FAULT_NONE;
 }
 
-static struct verdict observed(const struct surveyed *from, const struct surveyed *to)
+static struct verdict observed(const struct survey *survey, size_t from_at, size_t to_at)
 {
-    const json_t *link = find_server(json_object_get(from->report, "links"), to->server);
+    const struct survey_node *from = &survey->nodes[from_at], *to = &survey->nodes[to_at];
+    const struct survey_link *link = link_of(from, to->server);
 
-    return (struct verdict){link != NULL && from != to ? fault_of(link, from, to) : FAULT_NONE,
+    return (struct verdict){link != NULL ? fault_of(survey, link, from, to) : FAULT_NONE,
                             from->server, to->server, link};
 }
 
@@ -183,8 +148,7 @@ static struct verdict worse(struct verdict first, struct verdict second)
 
 static struct verdict check_link(const struct survey *survey, size_t a, size_t b)
 {
-    return worse(observed(&survey->nodes[a], &survey->nodes[b]),
-                 observed(&survey->nodes[b], &survey->nodes[a]));
+    return worse(observed(survey, a, b), observed(survey, b, a));
 }
 
 static size_t count_bad_links(const struct survey *survey, size_t node)
@@ -213,22 +177,22 @@ static size_t find_bad_host(const struct survey *survey)
 
 static void describe_symptoms(const struct verdict *verdict, char ret_text[TEXT_SIZE])
 {
-    const json_t *link = verdict->link;
+    const struct survey_link *link = verdict->link;
     char outages[TEXT_SIZE / 4] = "", losses[TEXT_SIZE / 4] = "", delays[TEXT_SIZE / 4] = "";
 
-    if (problem_integer(link, "outages") >= OUTAGES_MIN)
-        (void)snprintf(outages, sizeof outages, "; it was interrupted %" PRId64 " times",
-                       problem_integer(link, "outages"));
-    if (problem_integer(link, "lossy_s") >= BAD_SECONDS_MIN)
+    if (link->outages >= OUTAGES_MIN)
+        (void)snprintf(outages, sizeof outages, "; it was interrupted %" PRIu32 " times",
+                       link->outages);
+    if (link->lossy_s >= BAD_SECONDS_MIN)
         (void)snprintf(losses, sizeof losses,
-                       "; it lost %" PRId64 "%% of its packets for %" PRId64 " s",
-                       problem_integer(link, "loss_percent"), problem_integer(link, "lossy_s"));
-    if (problem_integer(link, "slow_s") >= BAD_SECONDS_MIN)
+                       "; it lost %" PRIu32 "%% of its packets for %" PRIu32 " s",
+                       link->loss_percent, link->lossy_s);
+    if (link->slow_s >= BAD_SECONDS_MIN)
         (void)snprintf(delays, sizeof delays,
-                       "; it delayed data for %" PRId64 " s, by up to %" PRId64 " ms",
-                       problem_integer(link, "slow_s"), problem_integer(link, "delay_ms"));
+                       "; it delayed data for %" PRIu32 " s, by up to %" PRIu32 " ms", link->slow_s,
+                       link->delay_ms);
     (void)snprintf(ret_text, TEXT_SIZE,
-                   "the connection from node %" PRId64 " to node %" PRId64
+                   "the connection from node %" PRIu64 " to node %" PRIu64
                    " was unreliable in the last minute%s%s%s",
                    verdict->from, verdict->to, outages, losses, delays);
 }
@@ -236,7 +200,7 @@ static void describe_symptoms(const struct verdict *verdict, char ret_text[TEXT_
 static void add_link(json_t *list, struct problem problem, const char *preface,
                      const struct verdict *verdict)
 {
-    const char *error = problem_string(verdict->link, "error");
+    const char *error = verdict->link->error;
     char text[TEXT_SIZE];
 
     problem.kind = PROBLEM_LINK;
@@ -251,7 +215,7 @@ static void add_link(json_t *list, struct problem problem, const char *preface,
         describe_symptoms(verdict, text);
     else
         (void)snprintf(text, sizeof text,
-                       "node %" PRId64 " %s node %" PRId64 ", which is running%s%s", verdict->from,
+                       "node %" PRIu64 " %s node %" PRIu64 ", which is running%s%s", verdict->from,
                        verdict->fault == FAULT_SILENT ? "gets no responses from"
                                                       : "cannot connect to",
                        verdict->to, error[0] != '\0' ? ": " : "", error);
@@ -265,9 +229,11 @@ static void add_host(json_t *list, const struct survey *survey, size_t host)
 
     for (size_t at = 0; at < survey->count; at++)
         worst = worse(worst, check_link(survey, host, at));
-    (void)snprintf(preface, sizeof preface, "%zu of its %zu links are bad; for example, ",
+    CHECK(worst.link != NULL);
+    (void)snprintf(preface, sizeof preface, "%zu of its %" PRIu32 " links are bad; for example, ",
                    count_bad_links(survey, host), survey->count - 1);
-    add_link(list, (struct problem){.server = survey->nodes[host].server, .subject = "network"},
+    add_link(list,
+             (struct problem){.server = (int64_t)survey->nodes[host].server, .subject = "network"},
              preface, &worst);
 }
 
@@ -283,8 +249,8 @@ static void add_links(json_t *list, const struct survey *survey, size_t host, bo
             if (b == host || verdict.fault == FAULT_NONE ||
                 (verdict.fault != FAULT_UNRELIABLE) != are_cut || json_array_size(list) >= size_max)
                 continue;
-            (void)snprintf(subject, sizeof subject, "link between nodes %" PRId64 " and %" PRId64,
-                           min_i64(verdict.from, verdict.to), max_i64(verdict.from, verdict.to));
+            (void)snprintf(subject, sizeof subject, "link between nodes %" PRIu64 " and %" PRIu64,
+                           min_u64(verdict.from, verdict.to), max_u64(verdict.from, verdict.to));
             add_link(list, (struct problem){.subject = subject}, "", &verdict);
         }
     }
@@ -292,24 +258,33 @@ static void add_links(json_t *list, const struct survey *survey, size_t host, bo
 
 /* ---- Results ------------------------------------------------------------------------------- */
 
-void problem_health_add(json_t *list, const json_t *status)
+void problem_health_add(json_t *list, const struct survey *survey)
 {
-    size_t host, size_max = json_array_size(list) + LINKS_LISTED_MAX;
-    struct survey survey;
+    size_t host = find_bad_host(survey), size_max = json_array_size(list) + LINKS_LISTED_MAX;
 
-    take_survey(status, &survey);
-    host = find_bad_host(&survey);
-    if (host < survey.count)
-        add_host(list, &survey, host);
-    add_links(list, &survey, host, true, size_max);
-    add_links(list, &survey, host, false, size_max);
-    for (size_t at = 0; at < survey.count; at++) {
-        if (survey.nodes[at].stalls)
-            add_stalls(list, &survey.nodes[at]);
+    if (host < survey->count)
+        add_host(list, survey, host);
+    add_links(list, survey, host, true, size_max);
+    add_links(list, survey, host, false, size_max);
+    for (size_t at = 0; at < survey->count; at++) {
+        if (stalls(survey, &survey->nodes[at]))
+            add_stalls(list, &survey->nodes[at]);
     }
 }
 
-static size_t index_of(const struct survey *survey, int64_t server)
+json_t *problem_health_add_down(json_t *list, uint64_t server, const char *why)
+{
+    struct problem problem = {
+        .kind = PROBLEM_NODE_DOWN,
+        .server = (int64_t)server,
+        .is_critical = true,
+        .remedy = "start it or check its network; if it is gone for good, replace or remove it"};
+
+    return problem_add(list, problem, "it is down or cannot be reached%s%s",
+                       why[0] != '\0' ? ": " : "", why);
+}
+
+static size_t index_of(const struct survey *survey, uint64_t server)
 {
     size_t at = 0;
 
@@ -318,35 +293,37 @@ static size_t index_of(const struct survey *survey, int64_t server)
     return at;
 }
 
-bool problem_health_runs(const json_t *status, int64_t server)
+static bool has_bad_link(const struct survey *survey, uint64_t server)
 {
-    struct survey survey;
+    size_t at = index_of(survey, server);
 
-    take_survey(status, &survey);
-    return is_heard(&survey, server);
+    return at < survey->count && count_bad_links(survey, at) > 0;
 }
 
-bool problem_health_has_bad_link(const json_t *status, int64_t server)
+bool problem_health_is_cut_off(const struct survey *survey, uint64_t server)
 {
-    struct survey survey;
-    size_t at;
-
-    take_survey(status, &survey);
-    at = index_of(&survey, server);
-    return at < survey.count && count_bad_links(&survey, at) > 0;
+    return problem_health_runs(survey, server) && has_bad_link(survey, server);
 }
 
-bool problem_health_is_cut_off(const json_t *status, int64_t server)
+bool problem_health_is_silent(const struct survey *survey, uint64_t server)
 {
-    return problem_health_runs(status, server) && problem_health_has_bad_link(status, server);
+    size_t own = index_of(survey, survey->server);
+    const struct survey_link *link =
+        own < survey->count ? link_of(&survey->nodes[own], server) : NULL;
+
+    return link != NULL && link->silent_s >= SILENT_S && !has_bad_link(survey, server);
 }
 
-bool problem_health_is_silent(const json_t *status, int64_t server)
+bool problem_health_is_symptom(const struct survey *survey, const json_t *finding)
 {
-    const json_t *own =
-        find_server(json_object_get(status, "health"), problem_integer(status, "server"));
-    const json_t *link = find_server(json_object_get(own, "links"), server);
+    uint64_t server = (uint64_t)problem_integer(finding, "server");
+    const char *cause = problem_string(finding, "cause");
+    bool lacks_majority = problem_is(finding, PROBLEM_RECOVERY)
+                              ? strstr(cause, "may be missing here") != NULL ||
+                                    strstr(cause, "millrace node recover") != NULL
+                              : problem_is(finding, PROBLEM_CLOCK) &&
+                                    strcmp(cause, PROBLEM_HEALTH_RETENTION_WAITS) == 0;
 
-    return problem_integer(link, "silent_s") >= SILENT_S &&
-           !problem_health_has_bad_link(status, server);
+    return lacks_majority && server != survey->server && survey->is_ready &&
+           has_bad_link(survey, server);
 }

@@ -1,8 +1,10 @@
-#include "node/api/status/status_backups.h"
-
+/*
+ * The scheduled backups of the site, in status and metrics. Every node reports all of them, so the
+ * age of a backup stays visible while its node is down. Only admins see paths.
+ */
 #include <inttypes.h>
 
-#include "client/common/monitoring/problem.h"
+#include "node/api/status/status_internal.h"
 #include "node/site/config/config_backups.h"
 #include "storage/base/metric.h"
 

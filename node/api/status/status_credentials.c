@@ -1,45 +1,30 @@
-#include "node/api/status/status_credentials.h"
-
-#include <time.h>
-
-#include "client/common/monitoring/problem.h"
+/*
+ * The problems that may have given access back: a restore, and a disk that is in another machine.
+ */
 #include "client/common/protocol/restore_record.h"
+#include "node/api/status/status_internal.h"
 #include "node/cluster/meta/meta.h"
 #include "node/cluster/replica/replica.h"
 #include "node/site/authority/authority.h"
-
-enum { DATE_SIZE = 32 };
-
-static void format_date(uint64_t unix_s, char ret_date[DATE_SIZE])
-{
-    const time_t at = (time_t)unix_s;
-    struct tm parts;
-
-    if (gmtime_r(&at, &parts) == NULL ||
-        strftime(ret_date, DATE_SIZE, "%Y-%m-%dT%H:%M:%SZ", &parts) == 0)
-        (void)snprintf(ret_date, DATE_SIZE, "an unknown time");
-}
+#include "storage/text/quote.h"
 
 static void add_restore(const struct document *document, int64_t now_s, json_t *list)
 {
     struct restore_record record = restore_record_get(document_body(document));
-    char backup[DATE_SIZE], known[DATE_SIZE], key[DATE_SIZE];
 
     if (now_s > 0 && (uint64_t)now_s > record.restored_s + PROBLEM_LOSS_SHOWN_S)
         return;
-    format_date(record.backup_s, backup);
-    format_date(record.known_s, known);
-    format_date(record.restored_s, key);
     (void)problem_add(list,
                       (struct problem){.kind = PROBLEM_RECOVERY,
                                        .subject = "restore",
-                                       .key = key,
+                                       .key = quote_time_s((int64_t)record.restored_s).text,
                                        .is_private = true,
                                        .remedy = "check millrace role list, revoke or rotate again "
                                                  "what is needed, and acknowledge this"},
                       "the site comes from a backup of %s, so any token, role or CA that was "
                       "revoked after %s is valid again",
-                      backup, known);
+                      quote_time_s((int64_t)record.backup_s).text,
+                      quote_time_s((int64_t)record.known_s).text);
 }
 
 /* Peers stop a copy that they meet, so only a site of one node can be doubled unnoticed. */

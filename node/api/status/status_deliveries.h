@@ -1,6 +1,6 @@
 /*
  * status_deliveries.h - how nodes tell each other of senders (node/deliveries/deliveries.h), in two
- * members of their reports (status_tasks.h). Older releases ignore them.
+ * members of their reports (status_tasks.h).
  *
  *     "wanted": [KEY, ...]
  *     "senders": [{"key": KEY, "age_ms": 900, "interval_ms": 5000, "count": 3, "client": "c"}]

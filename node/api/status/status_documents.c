@@ -1,6 +1,7 @@
 /*
- * How far this node has applied the site's documents (node/worker/live_settings.h), in status and
- * metrics. Values of settings, paths of rule files and addresses of clients are for admins.
+ * How far this node has applied the site's documents (node/worker/live_settings.h), in facts,
+ * status and metrics. Values of settings, paths of rule files and addresses of clients are for
+ * admins.
  */
 #include <string.h>
 
@@ -9,46 +10,53 @@
 #include "node/settings/stored_settings.h"
 #include "node/worker/open_writers.h"
 #include "node/worker/report_table.h"
-#include "storage/base/metric.h"
 
-static json_t *errors_json(const struct node *node, bool is_admin)
+/* ---- Facts ----------------------------------------------------------------------------------- */
+
+/* The offset of the next of several texts that each end with a NUL. */
+static size_t after_text(const struct bytes *texts, size_t at)
 {
-    json_t *list = json_array();
-    char text[ERR_DETAIL_MAX];
+    return at + strlen((const char *)texts->data + at) + 1;
+}
 
+static void add_ignored(struct status_facts *facts, const char *path)
+{
+    struct status_text ignored;
+
+    STATUS_SET_TEXT(ignored.text, path);
+    STATUS_ADD(facts, documents.ignored, ignored);
+}
+
+void status_documents_gather(const struct worker *worker, struct status_facts *facts)
+{
+    const struct live_settings *settings = worker->settings;
+    struct rule_set *set;
+
+    /* The version comes first, so that the rest is at least as new. */
+    facts->documents.version = live_settings_applied(worker->node);
+    facts->documents.is_skipping = settings->is_skipping;
+    facts->documents.is_behind = settings->is_behind;
     for (enum live_subject subject = 0; subject < LIVE_SUBJECTS; subject++) {
-        bool is_rules = subject == LIVE_RULES;
+        struct status_document_error error = {
+            .document = subject == LIVE_RULES ? "rules" : "settings",
+            .may_quote = subject == LIVE_RULES || subject == LIVE_DOCUMENT};
 
-        if (!live_settings_problem(node, subject, text))
-            continue;
-        /* A parser's error can quote the document. */
-        if (!is_admin && (is_rules || subject == LIVE_DOCUMENT))
-            (void)snprintf(text, sizeof text, "it is skipped; an admin's status says why");
-        (void)json_array_append_new(list, json_pack("{s:s, s:o}", "document",
-                                                    is_rules ? "rules" : "settings", "error",
-                                                    status_text_json(text)));
+        if (live_settings_problem(worker->node, subject, error.error))
+            STATUS_ADD(facts, documents.errors, error);
     }
-    return list;
-}
-
-/* Append texts that each end with a NUL. */
-static json_t *add_texts(json_t *list, const struct bytes *texts)
-{
-    for (size_t at = 0; at < texts->size; at += strlen((const char *)texts->data + at) + 1)
-        (void)json_array_append_new(list, status_text_json((const char *)texts->data + at));
-    return list;
-}
-
-static json_t *ignored_json(const struct live_settings *settings)
-{
-    json_t *list = json_array();
-
     for (uint32_t key = 0; key < stored_settings_count(); key++) {
         if (settings->ignored >> key & 1)
-            (void)json_array_append_new(list, json_string(stored_settings_path(key)));
+            add_ignored(facts, stored_settings_path(key));
     }
-    return list;
+    facts->documents.ignored_settings = facts->documents.ignored.count;
+    set = ruler_status_take_set();
+    for (size_t at = 0; set != NULL && at < set->replaced_files.size;
+         at = after_text(&set->replaced_files, at))
+        add_ignored(facts, (const char *)set->replaced_files.data + at);
+    rule_set_unref(set);
 }
+
+/* ---- Details for admins ---------------------------------------------------------------------- */
 
 static const char *source_of(const struct live_settings *settings, uint32_t key, const char *own)
 {
@@ -77,22 +85,30 @@ static json_t *settings_json(const struct live_settings *settings)
         bytes_put_u8(&value, 0);
         (void)json_array_append_new(
             list, json_pack("{s:s, s:o, s:s, s:o}", "path", stored_settings_path(key), "value",
-                            status_text_json(value.failed ? "" : (const char *)value.data),
-                            "source", source_of(settings, key, own), "own",
-                            own[0] != '\0' ? status_text_json(own) : json_null()));
+                            problem_text(value.failed ? "" : (const char *)value.data), "source",
+                            source_of(settings, key, own), "own",
+                            own[0] != '\0' ? problem_text(own) : json_null()));
         bytes_fini(&value);
     }
     return list;
 }
 
-static json_t *rule_digests_json(const struct rule_set *set)
+static void add_rule_files(json_t *json)
 {
-    struct reader reader = reader_on(set->file_digests.data, set->file_digests.size);
-    json_t *list = json_array();
+    struct rule_set *set = ruler_status_take_set();
+    json_t *paths = json_array(), *digests = json_array();
 
-    while (reader_left(&reader) > 0)
-        (void)json_array_append_new(list, json_integer(reader_u32(&reader)));
-    return list;
+    if (set != NULL) {
+        struct reader reader = reader_on(set->file_digests.data, set->file_digests.size);
+
+        for (size_t at = 0; at < set->files.size; at = after_text(&set->files, at))
+            (void)json_array_append_new(paths, problem_text((const char *)set->files.data + at));
+        while (reader_left(&reader) > 0)
+            (void)json_array_append_new(digests, json_integer(reader_u32(&reader)));
+    }
+    figure_set(json, "rule_files", paths);
+    figure_set(json, "rule_file_digests", digests);
+    rule_set_unref(set);
 }
 
 static void add_writer(void *list, uint64_t key, const void *record, size_t size)
@@ -115,52 +131,47 @@ static json_t *writers_json(void)
     return list;
 }
 
-json_t *status_documents_faults_json(const struct worker *worker, bool is_admin)
+/* ---- Status and metrics ---------------------------------------------------------------------- */
+
+static const struct figure documents_figures[] = {
+    {FIGURE(struct status_documents, version), "version", "millrace_documents_version",
+     "Version of the site's stored settings and documents that this node has applied"},
+    {FIGURE(struct status_documents, is_skipping), "skipped"},
+    {FIGURE(struct status_documents, is_behind), "behind"},
+    {FIGURE(struct status_documents, errors.count), NULL, "millrace_documents_errors",
+     "Stored settings and rule files that this node could not apply"},
+    {0},
+};
+
+json_t *status_documents_json(const struct worker *worker, const struct status_facts *facts,
+                              bool is_admin)
 {
-    static const struct bytes none;
-    struct rule_set *set = ruler_status_take_set();
-    json_t *json = json_pack("{s:o, s:o}", "errors", errors_json(worker->node, is_admin), "ignored",
-                             add_texts(ignored_json(worker->settings),
-                                       set != NULL && is_admin ? &set->replaced_files : &none));
+    const struct status_documents *documents = &facts->documents;
+    uint32_t shown = is_admin ? documents->ignored.count : documents->ignored_settings;
+    json_t *json = figure_json(documents_figures, documents);
+    json_t *errors = json_array(), *ignored = json_array();
 
-    rule_set_unref(set);
-    return json;
-}
+    STATUS_EACH (error, documents->errors) {
+        const char *text = is_admin || !error->may_quote
+                               ? error->error
+                               : "it is skipped; an admin's status says why";
 
-json_t *status_documents_json(const struct worker *worker, bool is_admin)
-{
-    static const struct bytes none;
-    const struct live_settings *settings = worker->settings;
-    /* The version comes first, so that the errors are at least as new. */
-    json_t *json =
-        json_pack("{s:I, s:b, s:b}", "version", (json_int_t)live_settings_applied(worker->node),
-                  "skipped", settings->is_skipping, "behind", settings->is_behind);
-    struct rule_set *set = ruler_status_take_set();
-
-    (void)json_object_update_new(json, status_documents_faults_json(worker, is_admin));
-    if (is_admin) {
-        (void)json_object_set_new(json, "settings", settings_json(settings));
-        (void)json_object_set_new(json, "rule_files",
-                                  add_texts(json_array(), set != NULL ? &set->files : &none));
-        (void)json_object_set_new(json, "rule_file_digests",
-                                  set != NULL ? rule_digests_json(set) : json_array());
-        (void)json_object_set_new(json, "open_writers", writers_json());
+        (void)json_array_append_new(errors, json_pack("{s:s, s:o}", "document", error->document,
+                                                      "error", problem_text(text)));
     }
-    rule_set_unref(set);
+    for (uint32_t at = 0; at < shown; at++)
+        (void)json_array_append_new(ignored, problem_text(documents->ignored.items[at].text));
+    figure_set(json, "errors", errors);
+    figure_set(json, "ignored", ignored);
+    if (is_admin) {
+        figure_set(json, "settings", settings_json(worker->settings));
+        figure_set(json, "open_writers", writers_json());
+        add_rule_files(json);
+    }
     return json;
 }
 
-void status_documents_metrics(const struct node *node, struct bytes *out)
+void status_documents_metrics(const struct status_facts *facts, struct bytes *out)
 {
-    char text[ERR_DETAIL_MAX];
-    uint64_t errors = 0;
-
-    for (enum live_subject subject = 0; subject < LIVE_SUBJECTS; subject++)
-        errors += live_settings_problem(node, subject, text);
-    metric_put_gauge(
-        out, "millrace_documents_version",
-        "Version of the site's stored settings and documents that this node has applied",
-        live_settings_applied(node));
-    metric_put_gauge(out, "millrace_documents_errors",
-                     "Stored settings and rule files that this node could not apply", errors);
+    figure_metrics(documents_figures, &facts->documents, out);
 }

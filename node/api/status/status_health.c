@@ -1,9 +1,7 @@
 #include "node/api/status/status_health.h"
 
-#include <stdlib.h>
 #include <string.h>
 
-#include "client/common/monitoring/problem.h"
 #include "node/api/status/stall_window.h"
 #include "node/cluster/health/link_watch.h"
 #include "node/worker/report_table.h"
@@ -12,27 +10,30 @@
 /* A link is slow if its delay can cause an election, but a short timeout does not make it so. */
 enum { SLOW_MS_MIN = 300 };
 
+static_assert((int)MEMBERS_MAX <= (int)SURVEY_NODES_MAX, "a report has space for every member");
+
 /* ---- Observing ----------------------------------------------------------------------------- */
 
 /* A healthy link is left out, so that the reports of a large site stay small. */
 static void add_link(const struct node *node, uint64_t peer, const struct link_health *health,
-                     uint64_t now_ms, json_t *links)
+                     uint64_t now_ms, struct survey_report *report)
 {
     struct link_summary summary =
         link_health_summary(health, max_u64(node->options.raft.election_ms, SLOW_MS_MIN), now_ms);
-    char error[ERR_DETAIL_MAX];
+    struct survey_link link = {.server = peer,
+                               .is_connected = health->is_up,
+                               .silent_s = health->silent_ms / 1000,
+                               .outages = summary.outages,
+                               .lossy_s = summary.lossy_s,
+                               .loss_percent = summary.loss_percent,
+                               .slow_s = summary.slow_s,
+                               .delay_ms = summary.delay_ms};
 
     if (link_health_is_reached(health) && summary.outages + summary.lossy_s + summary.slow_s == 0)
         return;
-    if (health->is_up || !link_book_failure(node->book, peer, error))
-        error[0] = '\0';
-    (void)json_array_append_new(
-        links,
-        json_pack("{s:I, s:b, s:o, s:I, s:i, s:i, s:i, s:i, s:I}", "server", (json_int_t)peer,
-                  "connected", health->is_up, "error", problem_text(error), "silent_s",
-                  (json_int_t)(health->silent_ms / 1000), "outages", (int)summary.outages,
-                  "lossy_s", (int)summary.lossy_s, "loss_percent", (int)summary.loss_percent,
-                  "slow_s", (int)summary.slow_s, "delay_ms", (json_int_t)summary.delay_ms));
+    if (health->is_up || !link_book_failure(node->book, peer, link.error))
+        link.error[0] = '\0';
+    report->links[report->link_count++] = link;
 }
 
 json_t *status_health_observe(struct worker *worker, uint64_t now_ms)
@@ -41,7 +42,11 @@ json_t *status_health_observe(struct worker *worker, uint64_t now_ms)
     struct stall_summary stalls =
         stall_window_add(&window, (struct stall_totals){now_ms, atomic_load(&worker->stalled_ms),
                                                         (uint64_t)clk_thread_ms()});
-    json_t *heard = json_array(), *links = json_array();
+    struct survey_report report = {.server = worker->node->server,
+                                   .window_ms = stalls.window_ms,
+                                   .stalled_ms = stalls.stalled_ms,
+                                   .longest_stall_ms = stalls.longest_ms,
+                                   .stalls = stalls.stalls};
 
     MEMBERS_EACH (slot, id, &worker->node->members) {
         const struct link_health *health = link_watch_health(worker, id);
@@ -49,55 +54,65 @@ json_t *status_health_observe(struct worker *worker, uint64_t now_ms)
         if (health == NULL)
             continue;
         if (link_health_is_steady(health, now_ms))
-            (void)json_array_append_new(heard, json_integer((json_int_t)id));
-        add_link(worker->node, id, health, now_ms, links);
+            report.heard[report.heard_count++] = id;
+        add_link(worker->node, id, health, now_ms, &report);
     }
-    return json_pack("{s:o, s:o, s:I, s:I, s:I, s:i}", "hears", heard, "links", links, "window_ms",
-                     (json_int_t)stalls.window_ms, "stalled_ms", (json_int_t)stalls.stalled_ms,
-                     "longest_stall_ms", (json_int_t)stalls.longest_ms, "stalls",
-                     (int)stalls.stalls);
+    return survey_report_json(&report);
 }
 
 /* ---- The reports of all nodes -------------------------------------------------------------- */
 
-/* A REPORT_HEALTH is the time of its arrival, followed by the JSON. */
-void status_health_put(uint64_t server, const json_t *report, uint64_t now_ms)
-{
-    char *text = json_is_object(report) ? json_dumps(report, JSON_COMPACT) : NULL;
-    struct bytes record = {0};
-
-    if (text == NULL)
-        return;
-    bytes_put(&record, &now_ms, sizeof now_ms);
-    bytes_put_text(&record, text);
-    if (!record.failed && record.size <= STATUS_HEALTH_BYTES_MAX)
-        report_table_put(
-            (struct report_slot){REPORT_HEALTH, server, now_ms, STATUS_HEALTH_VALID_MS},
-            record.data, record.size);
-    bytes_fini(&record);
-    free(text);
-}
-
-struct health_list {
-    json_t *reports;
-    uint64_t now_ms;
+/* A REPORT_HEALTH. */
+struct arrival {
+    uint64_t at_ms;
+    struct survey_report report;
 };
 
-static void add_report(void *ctx, uint64_t server, const void *record, size_t size)
+void status_health_put(uint64_t server, const json_t *json, uint64_t now_ms)
 {
-    const struct health_list *list = ctx;
-    const uint64_t *at_ms = record;
-    json_t *report = json_loadb((const char *)(at_ms + 1), size - sizeof *at_ms, 0, NULL);
+    struct arrival arrival = {.at_ms = now_ms};
 
-    problem_set(report, "server", (int64_t)server);
-    problem_set(report, "age_ms", (int64_t)(list->now_ms - min_u64(*at_ms, list->now_ms)));
-    (void)json_array_append_new(list->reports, report);
+    survey_report_read(json, &arrival.report);
+    arrival.report.server = server;
+    if (json_is_object(json))
+        report_table_put(
+            (struct report_slot){REPORT_HEALTH, server, now_ms, STATUS_HEALTH_VALID_MS}, &arrival,
+            sizeof arrival);
 }
 
-json_t *status_health_json(uint64_t now_ms)
+void status_health_get(uint64_t server, uint64_t now_ms, struct survey_report *ret_report)
 {
-    struct health_list list = {json_array(), now_ms};
+    struct arrival arrival;
 
-    (void)report_table_each(REPORT_HEALTH, now_ms, add_report, &list);
-    return list.reports;
+    if (!report_table_get(REPORT_HEALTH, server, now_ms, sizeof arrival, &arrival))
+        return;
+    *ret_report = arrival.report;
+    ret_report->age_ms = now_ms - min_u64(arrival.at_ms, now_ms);
+}
+
+struct survey *status_health_survey(const struct worker *worker, bool is_ready, uint64_t now_ms)
+{
+    const struct node *node = worker->node;
+    uint32_t capacity = node->members.count; /* A member may be added meanwhile. */
+    struct survey *survey = survey_new(capacity);
+
+    if (survey == NULL)
+        return NULL;
+    survey->server = node->server;
+    survey->is_ready = is_ready;
+    MEMBERS_EACH (slot, id, &node->members) {
+        struct survey_node *next = &survey->nodes[survey->count];
+        struct site_node member;
+
+        if (survey->count == capacity || !members_node(&node->members, id, &member))
+            continue;
+        next->server = id;
+        memcpy(next->host, member.host, sizeof next->host);
+        next->native_port = member.native_port;
+        next->http_port = member.http_port;
+        next->is_up = id == node->server || links_is_up(worker->links, id);
+        status_health_get(id, now_ms, &next->report);
+        survey->count++;
+    }
+    return survey;
 }

@@ -13,16 +13,16 @@
  * every node remembers those too, and lists them itself until the next leader has had time to find
  * them. They are not routine for that leader, so their "grace_s" does not begin again.
  *
- * LIMITS   The leader's hold ends STATUS_HOLD_MS after a flow was last found, since its holder may
- *          be of a release that reports no progress. Without a leader, a node lists a problem for
- *          STATUS_HOLD_ELECTION_MS. One that ends during an election is listed up to that long too.
+ * LIMITS   The leader's hold ends STATUS_HOLD_MS after a flow was last found. Without a leader, a
+ *          node lists a problem for STATUS_HOLD_ELECTION_MS. One that ends during an election is
+ *          listed up to that long too.
  * Memory   A zeroed struct is valid. It has at most the findings of that time.
  * Thread   One at a time. It reads no clock.
  */
 #ifndef NODE_API_STATUS_STATUS_HOLD_H
 #define NODE_API_STATUS_STATUS_HOLD_H
 
-#include "client/common/monitoring/problem_flow.h"
+#include "node/api/status/problem_flow.h"
 
 enum {
     STATUS_HOLD_MS = 120 * 1000,

@@ -13,6 +13,7 @@
 #include "client/common/monitoring/problem.h"
 
 struct node;
+struct status_facts;
 
 /** What one shard has used. */
 struct status_limits_shard {
@@ -40,6 +41,6 @@ void status_limits_add_site(json_t *list, const struct status_limits_site *used)
 void status_limits_add_node(json_t *list, const struct status_limits_node *used);
 
 /** Do that for this node and the groups that it leads, so that the site has each finding once. */
-void status_limits_add(struct node *node, json_t *list);
+void status_limits_add(struct node *node, const struct status_facts *facts, json_t *list);
 
 #endif

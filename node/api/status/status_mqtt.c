@@ -19,17 +19,92 @@
 #include "node/write/mqtt/mqtt_trouble.h"
 #include "storage/base/metric.h"
 
-static const char *const count_names[MQTT_COUNTS] = {[MQTT_COUNT_STORED] = "stored",
-                                                     [MQTT_COUNT_EMPTY] = "empty",
-                                                     [MQTT_COUNT_IGNORED] = "ignored",
-                                                     [MQTT_COUNT_REJECTED] = "rejected",
-                                                     [MQTT_COUNT_ROWS] = "rows",
-                                                     [MQTT_COUNT_LEFT_OUT] = "left_out",
-                                                     [MQTT_COUNT_BAD_QUALITY] = "bad_quality",
-                                                     [MQTT_COUNT_KEPT] = "kept",
-                                                     [MQTT_COUNT_DISCARDED] = "discarded",
-                                                     [MQTT_COUNT_IMPLAUSIBLE] =
-                                                         "implausible_times"};
+#define COUNT(which) FIGURE(struct mqtt_counts, of[MQTT_COUNT_##which])
+
+/* The first rows are the outcomes of a message, in the order of enum mqtt_count. */
+static const struct figure count_figures[] = {
+    {COUNT(STORED), "stored"},
+    {COUNT(EMPTY), "empty"},
+    {COUNT(IGNORED), "ignored"},
+    {COUNT(REJECTED), "rejected"},
+    {COUNT(ROWS), "rows", "millrace_mqtt_rows_total", "Rows stored from MQTT messages"},
+    {COUNT(LEFT_OUT), "left_out", "millrace_mqtt_left_out_values_total",
+     "Values of MQTT messages that were left out of their rows"},
+    {COUNT(BAD_QUALITY), "bad_quality", "millrace_mqtt_bad_quality_values_total",
+     "Values of MQTT messages that their source marked as bad or stale"},
+    {COUNT(KEPT), "kept", "millrace_mqtt_kept_messages_total",
+     "MQTT messages that were rejected or lost values, and are kept for a replay"},
+    {COUNT(DISCARDED), "discarded", "millrace_mqtt_discarded_messages_total",
+     "MQTT messages that were rejected or lost values, and could not be kept"},
+    {COUNT(IMPLAUSIBLE), "implausible_times", "millrace_mqtt_implausible_times_total",
+     "Rows of MQTT messages that got the arrival time because their own was not plausible"},
+    {COUNT(LAYOUT_HITS), NULL, "millrace_mqtt_layout_hits_total",
+     "MQTT messages that were decoded by a remembered layout of their topic"},
+    {COUNT(LAYOUT_MISSES), NULL, "millrace_mqtt_layout_misses_total",
+     "MQTT messages that needed the general decoder"},
+    {0},
+};
+
+struct broker {
+    const char *name, *url, *state, *version;
+    char client_id[OPTIONS_PATH_MAX];
+    uint64_t since_s, problem_age_s;
+    struct mqtt_subscriber_status status;
+};
+
+#define BROKER(member) FIGURE(struct broker, member)
+static const struct figure broker_figures[] = {
+    {BROKER(name), "name", .label = "broker"},
+    {BROKER(url), "url"},
+    {BROKER(client_id), "client_id"},
+    {BROKER(state), "state"},
+    {BROKER(status.is_subscribed), NULL, "millrace_mqtt_broker_up",
+     "1 if this node is subscribed to all topics of the broker; only the meta leader is"},
+    {BROKER(since_s), "since_s"},
+    {BROKER(version), "version"},
+    {BROKER(status.messages), "messages", "millrace_mqtt_broker_messages_total",
+     "Messages received from the broker"},
+    {BROKER(status.unwanted), "unwanted"},
+    {BROKER(status.failures), "failures", "millrace_mqtt_broker_failures_total",
+     "Connections to the broker that failed or were lost"},
+    {BROKER(status.problem), "problem"},
+    {BROKER(problem_age_s), "problem_age_s"},
+    {0},
+};
+
+/* The seconds since a time of worker_now_ms(), or 0 if there is none. */
+static uint64_t seconds_since(uint64_t at_ms)
+{
+    uint64_t now_ms = worker_now_ms();
+
+    return at_ms == 0 ? 0 : (now_ms - min_u64(at_ms, now_ms)) / 1000;
+}
+
+static struct figure_list read_brokers(const struct options *options,
+                                       struct broker ret_brokers[OPTIONS_BROKERS_MAX])
+{
+    for (uint32_t at = 0; at < options->mqtt.broker_count; at++) {
+        const struct options_broker *setting = &options->mqtt.brokers[at];
+        struct mqtt_subscriber_status status = mqtt_subscriber_status(at);
+        char id[OPTIONS_PATH_MAX];
+
+        ret_brokers[at] = (struct broker){.name = setting->name,
+                                          .url = setting->url,
+                                          .state = status.is_subscribed  ? "subscribed"
+                                                   : status.is_connected ? "connected"
+                                                   : status.is_active    ? "connecting"
+                                                                         : "standby",
+                                          .version = status.version == 0         ? ""
+                                                     : status.version == MQTT_V5 ? "5"
+                                                                                 : "3.1.1",
+                                          .since_s = seconds_since(status.since_ms),
+                                          .problem_age_s = seconds_since(status.problem_ms),
+                                          .status = status};
+        mqtt_login_client_id(options, setting, id);
+        mqtt_stats_printable(slice_from_text(id), ret_brokers[at].client_id, sizeof id);
+    }
+    return FIGURE_LIST(ret_brokers, options->mqtt.broker_count);
+}
 
 /* ---- Status -------------------------------------------------------------------------------- */
 
@@ -39,15 +114,6 @@ static json_t *text_json(const char *text)
 
     mqtt_stats_printable(slice_from_text(text), printable, sizeof printable);
     return json_string(printable);
-}
-
-static json_t *counts_json(const struct mqtt_counts *counts)
-{
-    json_t *json = json_object();
-
-    for (size_t i = 0; i < MQTT_COUNTS_IN_STATUS; i++)
-        (void)json_object_set_new(json, count_names[i], json_integer((json_int_t)counts->of[i]));
-    return json;
 }
 
 /* The user's rules, and the others that have matched a message. */
@@ -67,36 +133,12 @@ static json_t *rules_json(const struct node *node)
         if (number >= PAYLOAD_RULES_MAX &&
             memcmp(&counts, &(struct mqtt_counts){0}, sizeof counts) == 0)
             continue;
-        (void)json_array_append_new(
-            list, json_pack("{s:i, s:s, s:o, s:o}", "number", (int)number, "name", rule->name,
-                            "topic", text_json(rule->topic), "counts", counts_json(&counts)));
+        (void)json_array_append_new(list,
+                                    json_pack("{s:i, s:s, s:o, s:o}", "number", (int)number, "name",
+                                              rule->name, "topic", text_json(rule->topic), "counts",
+                                              figure_json(count_figures, &counts)));
     }
     return list;
-}
-
-static json_t *broker_json(const struct options *options, uint32_t at)
-{
-    const struct options_broker *broker = &options->mqtt.brokers[at];
-    struct mqtt_subscriber_status status = mqtt_subscriber_status(at);
-    uint64_t now_ms = worker_now_ms();
-    char id[OPTIONS_PATH_MAX];
-
-    mqtt_login_client_id(options, broker, id);
-    return json_pack(
-        "{s:s, s:s, s:o, s:s, s:I, s:s, s:I, s:I, s:I, s:s, s:I}", "name", broker->name, "url",
-        broker->url, "client_id", text_json(id), "state",
-        status.is_subscribed  ? "subscribed"
-        : status.is_connected ? "connected"
-        : status.is_active    ? "connecting"
-                              : "standby",
-        "since_s", (json_int_t)(status.since_ms == 0 ? 0 : (now_ms - status.since_ms) / 1000),
-        "version",
-        status.version == 0         ? ""
-        : status.version == MQTT_V5 ? "5"
-                                    : "3.1.1",
-        "messages", (json_int_t)status.messages, "unwanted", (json_int_t)status.unwanted,
-        "failures", (json_int_t)status.failures, "problem", status.problem, "problem_age_s",
-        (json_int_t)(status.problem_ms == 0 ? 0 : (now_ms - status.problem_ms) / 1000));
 }
 
 static json_t *rejections_json(void)
@@ -117,15 +159,12 @@ static json_t *rejections_json(void)
 /* A cause can name a topic or a database of another client. */
 static json_t *trouble_json(const struct mqtt_trouble *trouble, bool is_admin)
 {
-    uint64_t now_ms = worker_now_ms();
-
     if (trouble->at_ms == 0)
         return json_null();
     return json_pack("{s:I, s:s, s:s, s:s, s:s}", "age_s",
-                     (json_int_t)(now_ms > trouble->at_ms ? (now_ms - trouble->at_ms) / 1000 : 0),
-                     "error", err_name(trouble->code), "source", is_admin ? trouble->source : "",
-                     "cause", is_admin ? trouble->cause : "", "reason",
-                     is_admin ? trouble->reason : "");
+                     (json_int_t)seconds_since(trouble->at_ms), "error", err_name(trouble->code),
+                     "source", is_admin ? trouble->source : "", "cause",
+                     is_admin ? trouble->cause : "", "reason", is_admin ? trouble->reason : "");
 }
 
 /* Add what `millrace mqtt status` and `replay` need to explain and repair losses. */
@@ -139,25 +178,24 @@ static json_t *add_losses(json_t *json, const struct node *node, bool is_admin)
 
     for (uint32_t i = 0; i < count; i++)
         (void)json_array_append_new(list, trouble_json(&blocked[i], is_admin));
-    (void)json_object_set_new(json, "blocked", list);
-    (void)json_object_set_new(json, "last_discard", trouble_json(&discard, is_admin));
-    (void)json_object_set_new(json, "rules_text",
-                              is_admin ? json_string(rules != NULL ? payload_rules_text(rules) : "")
-                                       : json_null());
+    figure_set(json, "blocked", list);
+    figure_set(json, "last_discard", trouble_json(&discard, is_admin));
+    figure_set(json, "rules_text",
+               is_admin ? json_string(rules != NULL ? payload_rules_text(rules) : "")
+                        : json_null());
     return json;
 }
 
 /* The names of edge nodes are data, like topics. */
 static void add_stalls(json_t *json, bool is_admin)
 {
-    uint64_t now_ms = worker_now_ms();
     struct mqtt_stalls stalls;
     json_t *list = json_array();
 
     mqtt_stall_list(&stalls);
     for (uint32_t i = 0; i < stalls.count && i < MQTT_STALLS_MAX; i++) {
         const struct mqtt_stall *stall = &stalls.listed[i];
-        uint64_t age_s = now_ms > stall->since_ms ? (now_ms - stall->since_ms) / 1000 : 0;
+        uint64_t age_s = seconds_since(stall->since_ms);
 
         (void)json_array_append_new(list, json_pack("{s:s, s:s, s:s, s:I, s:s}", "source",
                                                     is_admin ? stall->source : "", "group",
@@ -165,8 +203,8 @@ static void add_stalls(json_t *json, bool is_admin)
                                                     is_admin ? stall->node : "", "age_s",
                                                     (json_int_t)age_s, "problem", stall->problem));
     }
-    (void)json_object_set_new(json, "stalled_count", json_integer(stalls.count));
-    (void)json_object_set_new(json, "stalled", list);
+    figure_set(json, "stalled_count", json_integer(stalls.count));
+    figure_set(json, "stalled", list);
 }
 
 json_t *status_mqtt_json(const struct worker *worker, bool is_admin)
@@ -174,55 +212,30 @@ json_t *status_mqtt_json(const struct worker *worker, bool is_admin)
     const struct node *node = worker->node;
     const struct options_mqtt *options = &worker_options(worker)->mqtt;
     struct mqtt_counts total = mqtt_stats_get(NULL);
+    struct broker all[OPTIONS_BROKERS_MAX];
     json_t *brokers, *json;
 
     if (options->port == 0 && options->broker_count == 0)
         return json_null();
-    brokers = json_array();
-    for (uint32_t i = 0; i < options->broker_count; i++)
-        (void)json_array_append_new(brokers, broker_json(worker_options(worker), i));
+    brokers = figure_list_json(broker_figures, read_brokers(worker_options(worker), all));
     json = json_pack("{s:i, s:o, s:i, s:o, s:o, s:o, s:o}", "port", (int)options->port, "database",
                      text_json(options->database), "connections", (int)mqtt_port_connections(),
-                     "counts", counts_json(&total), "rules", rules_json(node), "brokers", brokers,
-                     "rejections", is_admin ? rejections_json() : json_null());
-    (void)json_object_set_new(json, "subscriptions",
-                              json_integer((json_int_t)metric_sum(METRIC_MQTT_SUBSCRIPTIONS)));
-    (void)json_object_set_new(json, "shared_series",
-                              json_integer((json_int_t)payload_history_shared_count()));
+                     "counts", figure_json(count_figures, &total), "rules", rules_json(node),
+                     "brokers", brokers, "rejections", is_admin ? rejections_json() : json_null());
+    figure_set(json, "subscriptions",
+               json_integer((json_int_t)metric_sum(METRIC_MQTT_SUBSCRIPTIONS)));
+    figure_set(json, "shared_series", json_integer((json_int_t)payload_history_shared_count()));
     add_stalls(json, is_admin);
     return add_losses(json, node, is_admin);
 }
 
 /* ---- Metrics ------------------------------------------------------------------------------- */
 
-static void put_brokers(const struct options_mqtt *options, struct bytes *out)
-{
-    static const struct {
-        const char *name, *type, *help;
-    } metrics[] = {
-        {"millrace_mqtt_broker_up", "gauge",
-         "1 if this node is subscribed to all topics of the broker; only the meta leader is"},
-        {"millrace_mqtt_broker_messages_total", "counter", "Messages received from the broker"},
-        {"millrace_mqtt_broker_failures_total", "counter",
-         "Connections to the broker that failed or were lost"},
-    };
-
-    for (size_t m = 0; m < sizeof metrics / sizeof *metrics; m++) {
-        metric_put_header(out, metrics[m].name, metrics[m].type, metrics[m].help);
-        for (uint32_t i = 0; i < options->broker_count; i++) {
-            struct mqtt_subscriber_status status = mqtt_subscriber_status(i);
-            const uint64_t values[] = {status.is_subscribed, status.messages, status.failures};
-
-            metric_put_sample(out, "%s{broker=\"%s\"} %" PRIu64 "\n", metrics[m].name,
-                              options->brokers[i].name, values[m]);
-        }
-    }
-}
-
 void status_mqtt_metrics(const struct worker *worker, struct bytes *out)
 {
     struct mqtt_counts total = mqtt_stats_get(NULL);
     struct mqtt_trouble blocked[MQTT_TROUBLE_BLOCKED_MAX];
+    struct broker brokers[OPTIONS_BROKERS_MAX];
     struct mqtt_stalls stalls;
 
     metric_put_gauge(out, "millrace_mqtt_connections", "Open connections on mqtt.port",
@@ -231,34 +244,11 @@ void status_mqtt_metrics(const struct worker *worker, struct bytes *out)
                       "MQTT messages by outcome: stored, empty, ignored or rejected");
     for (size_t i = MQTT_COUNT_STORED; i <= MQTT_COUNT_REJECTED; i++)
         metric_put_sample(out, "millrace_mqtt_messages_total{outcome=\"%s\"} %" PRIu64 "\n",
-                          count_names[i], total.of[i]);
-    metric_put_counter(out, "millrace_mqtt_rows_total", "Rows stored from MQTT messages",
-                       total.of[MQTT_COUNT_ROWS]);
-    metric_put_counter(out, "millrace_mqtt_layout_hits_total",
-                       "MQTT messages that were decoded by a remembered layout of their topic",
-                       total.of[MQTT_COUNT_LAYOUT_HITS]);
-    metric_put_counter(out, "millrace_mqtt_layout_misses_total",
-                       "MQTT messages that needed the general decoder",
-                       total.of[MQTT_COUNT_LAYOUT_MISSES]);
-    metric_put_counter(out, "millrace_mqtt_left_out_values_total",
-                       "Values of MQTT messages that were left out of their rows",
-                       total.of[MQTT_COUNT_LEFT_OUT]);
+                          count_figures[i].key, total.of[i]);
+    figure_metrics(count_figures, &total, out);
     metric_put_counter(out, "millrace_mqtt_sparkplug_gaps_total",
                        "Sparkplug messages whose sequence number was not the expected one",
                        mqtt_edge_gaps());
-    metric_put_counter(out, "millrace_mqtt_bad_quality_values_total",
-                       "Values of MQTT messages that their source marked as bad or stale",
-                       total.of[MQTT_COUNT_BAD_QUALITY]);
-    metric_put_counter(
-        out, "millrace_mqtt_implausible_times_total",
-        "Rows of MQTT messages that got the arrival time because their own was not plausible",
-        total.of[MQTT_COUNT_IMPLAUSIBLE]);
-    metric_put_counter(out, "millrace_mqtt_kept_messages_total",
-                       "MQTT messages that were rejected or lost values, and are kept for a replay",
-                       total.of[MQTT_COUNT_KEPT]);
-    metric_put_counter(out, "millrace_mqtt_discarded_messages_total",
-                       "MQTT messages that were rejected or lost values, and could not be kept",
-                       total.of[MQTT_COUNT_DISCARDED]);
     metric_put_gauge(out, "millrace_mqtt_blocked",
                      "Pairs of a client and a database whose MQTT messages cannot be stored",
                      mqtt_trouble_blocked(worker_now_ms(), blocked));
@@ -272,5 +262,5 @@ void status_mqtt_metrics(const struct worker *worker, struct bytes *out)
     metric_put_gauge(out, "millrace_mqtt_stalled_edge_nodes",
                      "Sparkplug edge nodes whose values are lost for lack of a birth",
                      stalls.count);
-    put_brokers(&worker_options(worker)->mqtt, out);
+    figure_list_metrics(broker_figures, read_brokers(worker_options(worker), brokers), out);
 }

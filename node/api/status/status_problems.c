@@ -2,17 +2,16 @@
  * The site's list of problems (client/common/monitoring/problem.h), in status and metrics.
  *
  * Once a second, worker 0 reads the records of this node's flows, and sends its findings to all
- * peers. A request adds those of the peers to this node's. What it can read from its own status, it
+ * peers. A request adds those of the peers to this node's. What follows from its own facts, it
  * finds anew, so that the list agrees with the rest of the response.
  */
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "client/common/monitoring/problem_flow.h"
-#include "client/common/monitoring/problem_status.h"
+#include "client/common/monitoring/problem_health.h"
 #include "client/common/uplink/uplink_document.h"
-#include "node/api/status/status_credentials.h"
+#include "node/api/status/problem_status.h"
 #include "node/api/status/status_hold.h"
 #include "node/api/status/status_internal.h"
 #include "node/api/status/status_limits.h"
@@ -85,27 +84,21 @@ static json_t *load(enum kept key)
     return loading.json;
 }
 
-static int64_t time_of(const json_t *facts)
+static int64_t time_of(const struct status_facts *facts)
 {
-    return problem_integer(json_object_get(facts, "clock"), "unix_ms") / 1000;
+    return facts->clock.unix_ms / 1000;
 }
 
 /* It is 0 while no meta leader is known. */
-static uint64_t term_of(const json_t *facts)
+static uint64_t term_of(const struct status_facts *facts)
 {
-    return problem_integer(facts, "meta_leader") != 0
-               ? (uint64_t)problem_integer(facts, "meta_term")
-               : 0;
+    return facts->meta.leader != 0 ? facts->meta.snapshot.group.term : 0;
 }
 
 /* A clock that jumps ahead must not make losses expire, so they go by the time of retention. */
-static int64_t guarded_time_of(const json_t *facts)
+static int64_t guarded_time_of(const struct status_facts *facts)
 {
-    const json_t *clock = json_object_get(facts, "clock");
-
-    return problem_flag(clock, "retention_waits")
-               ? 0
-               : time_of(facts) - problem_integer(clock, "retention_late_s");
+    return facts->clock.retention_waits ? 0 : time_of(facts) - facts->clock.retention_late_s;
 }
 
 /* ---- Flows --------------------------------------------------------------------------------- */
@@ -145,17 +138,17 @@ static void add_sender(void *site, const struct flow *flow)
                 DELIVERIES_GRACE_S);
 }
 
-static bool has_marks(const json_t *uplinks, const char *name)
+static bool has_marks(const struct status_facts *facts, const char *name)
 {
-    for (size_t at = 0; at < json_array_size(uplinks); at++) {
-        if (strcmp(problem_string(json_array_get(uplinks, at), "name"), name) == 0)
+    STATUS_EACH (uplink, facts->uplinks) {
+        if (strcmp(uplink->name, name) == 0)
             return true;
     }
     return false;
 }
 
 /* The shards know nothing of an uplink that has never run, or of those that write to this site. */
-static void add_unmarked_uplinks(struct node *node, const json_t *facts,
+static void add_unmarked_uplinks(struct node *node, const struct status_facts *facts,
                                  struct problem_origin origin)
 {
     uint32_t count;
@@ -176,7 +169,7 @@ static void add_unmarked_uplinks(struct node *node, const json_t *facts,
         flow_set_text(flow.cause, "it has never sent anything from this site's present data");
         flow_set_text(flow.remedy, "start millrace-gateway and read its log, or run millrace "
                                    "uplink remove");
-        if (!has_marks(json_object_get(facts, "uplinks"), flow.name))
+        if (!has_marks(facts, flow.name))
             problem_flow_add(&origin, &flow);
     }
 }
@@ -228,7 +221,7 @@ static void add_lost_reports(const struct problem_origin *own)
     }
 }
 
-static json_t *find_of_flows(struct worker *worker, const json_t *facts)
+static json_t *find_of_flows(struct worker *worker, const struct status_facts *facts)
 {
     static uint64_t process; /* Only worker 0 uses this. */
     struct problem_origin site = {.list = json_array(), .now_s = time_of(facts)}, own = site;
@@ -245,10 +238,10 @@ static json_t *find_of_flows(struct worker *worker, const json_t *facts)
     notifier_flows(add_own_flow, &own);
     status_rules_add_files(&own);
     /* The counters of continuous queries begin again under each leader. */
-    status_rollups_flows(worker->node, process + (uint64_t)problem_integer(facts, "meta_term"),
-                         add_counted_flow, &site);
+    status_rollups_flows(worker->node, process + facts->meta.snapshot.group.term, add_counted_flow,
+                         &site);
     config_gateways_flows(worker, add_counted_flow, &site);
-    config_backups_tick(worker, problem_flag(json_object_get(facts, "disk"), "full"), site.list);
+    config_backups_tick(worker, facts->disk.is_full, site.list);
     if (replica_leads(replica_of(worker->node, META_GROUP))) {
         add_unmarked_uplinks(worker->node, facts, site);
         fleet_service_add_findings(worker, site.list);
@@ -260,7 +253,7 @@ static json_t *find_of_flows(struct worker *worker, const json_t *facts)
     (void)report_table_each(REPORT_FUTURE_ROWS, worker_now_ms(), add_future_rows, site.list);
     (void)report_table_each(REPORT_FOLLOWER, worker_now_ms(), add_late_follower, site.list);
     add_lost_reports(&own);
-    status_limits_add(worker->node, site.list);
+    status_limits_add(worker->node, facts, site.list);
     deliveries_each(worker_now_ms(), add_sender, &site);
     return site.list;
 }
@@ -342,43 +335,39 @@ static void bound(json_t *list, size_t max, int64_t server)
         (void)problem_add(list, rest, "%" PRId64 " more are not listed", rest.count);
 }
 
-static json_t *find_own(const json_t *facts, json_t *next_starts)
+static json_t *find_own(const struct status_facts *facts, json_t *next_starts)
 {
-    struct problem_origin origin = {.list = json_array(), .now_s = time_of(facts)};
-    json_t *flows = load(KEPT_OF_FLOWS);
+    json_t *list = json_array(), *flows = load(KEPT_OF_FLOWS);
 
-    problem_status_add_node(origin.list, facts);
-    problem_flow_add_dropped(origin, json_object_get(facts, "dropped_unread"));
-    (void)json_array_extend(origin.list, flows);
+    problem_status_add_node(list, facts);
+    (void)json_array_extend(list, flows);
     json_decref(flows);
-    bound(origin.list, NODE_FINDINGS_MAX, problem_integer(facts, "server"));
-    date(origin.list, 0, origin.now_s, next_starts);
-    return origin.list;
+    bound(list, NODE_FINDINGS_MAX, (int64_t)facts->server);
+    date(list, 0, time_of(facts), next_starts);
+    return list;
 }
 
-static void add_others(json_t *list, const json_t *facts, json_t *next_starts)
+static void add_others(json_t *list, const struct status_facts *facts, json_t *next_starts)
 {
-    struct problem_origin origin = {.list = list, .now_s = time_of(facts)};
     json_t *held = load(KEPT_HOLD);
     size_t first;
 
-    status_tasks_add_findings(list, (uint64_t)problem_integer(facts, "server"), worker_now_ms());
+    status_tasks_add_findings(list, facts->server, worker_now_ms());
     for (size_t at = json_array_size(list); at-- > 0;) {
-        if (problem_status_is_symptom(json_array_get(list, at), facts))
+        if (problem_health_is_symptom(facts->survey, json_array_get(list, at)))
             (void)json_array_remove(list, at);
     }
     bound(list, SITE_FINDINGS_MAX, 0);
     first = json_array_size(list);
     problem_status_add_site(list, facts);
-    problem_flow_add_uplinks(origin, json_object_get(facts, "uplinks"));
-    date(list, first, origin.now_s, next_starts);
+    date(list, first, time_of(facts), next_starts);
     status_hold_bridge(held, term_of(facts), list, worker_now_ms());
     json_decref(held);
 }
 
-json_t *status_problems_tick(struct worker *worker)
+json_t *status_problems_tick(struct worker *worker, const struct status_facts *facts)
 {
-    json_t *facts = status_json_facts(worker, NULL), *next_starts = json_object(), *own, *all;
+    json_t *next_starts = json_object(), *own, *all;
 
     keep(KEPT_OF_FLOWS, find_of_flows(worker, facts));
     own = find_own(facts, next_starts);
@@ -388,26 +377,25 @@ json_t *status_problems_tick(struct worker *worker)
     status_hold_end(&hold, all, worker_now_ms());
     keep(KEPT_HOLD, status_hold_save(&hold));
     config_problems_update(worker->node, all, guarded_time_of(facts));
-    json_decref(facts);
     return own;
 }
 
 /* ---- Reports ------------------------------------------------------------------------------- */
 
-static json_t *list_problems(struct worker *worker, json_t *status)
+static json_t *list_problems(const struct status_facts *facts)
 {
-    json_t *facts = status_json_facts(worker, status), *findings = find_own(facts, NULL), *list;
+    json_t *findings = find_own(facts, NULL), *list;
 
     add_others(findings, facts, NULL);
     list = findings != NULL ? config_problems_list(findings, guarded_time_of(facts)) : NULL;
     json_decref(findings);
-    json_decref(facts);
     return list;
 }
 
-json_t *status_problems_json(struct worker *worker, const struct access_key *key, json_t *status)
+json_t *status_problems_json(struct worker *worker, const struct status_facts *facts,
+                             const struct access_key *key)
 {
-    json_t *list = list_problems(worker, status);
+    json_t *list = list_problems(facts);
 
     for (size_t at = 0; at < json_array_size(list); at++) {
         json_t *problem = json_array_get(list, at);
@@ -444,9 +432,9 @@ static void put_gauge(const json_t *list, bool is_acknowledged, const char *name
     }
 }
 
-void status_problems_metrics(struct worker *worker, struct bytes *out)
+void status_problems_metrics(const struct status_facts *facts, struct bytes *out)
 {
-    json_t *list = list_problems(worker, NULL);
+    json_t *list = list_problems(facts);
 
     out->failed |= list == NULL;
     put_gauge(list, false, "millrace_problem",

@@ -1,42 +1,109 @@
 /*
  * The continuous queries in a node's status and metrics. Only the meta leader has any
- * (node/rollups/state/rollup_status.h). This file also reports the rows that were dropped with
- * their database before a reader had them (node/worker/discards.h).
+ * (node/rollups/state/rollup_status.h).
  */
 #include <inttypes.h>
 #include <stdio.h>
+#include <stdlib.h>
 
 #include "node/api/status/status_internal.h"
 #include "node/rollups/state/rollup_status.h"
-#include "node/worker/discards.h"
 #include "node/worker/report_table.h"
-#include "storage/base/metric.h"
 #include "storage/text/quote.h"
 
-struct listing {
+/* A round may be long, but one that fails is soon retried. */
+enum { ROUND_PATIENCE_MS = 300 * 1000, RETRY_PATIENCE_MS = 10 * 1000 };
+
+struct rollup_view {
+    struct rollup_status status;
+    bool is_due;
+    uint64_t overdue_ms, overdue_s;
+    char notice[2 * ERR_DETAIL_MAX];
+};
+
+struct rollup_views {
     int64_t now_ns;
-    json_t *list;
+    struct rollup_view *items; /* Owned. */
+    uint32_t count, capacity;
 };
 
-struct visitor {
-    void (*visit)(void *ctx, const struct rollup_status *status);
-    void *ctx;
-};
+/* ---- Reading --------------------------------------------------------------------------------- */
 
-static void visit_statuses(void *ctx, uint64_t key, const void *record, size_t size)
+static void write_notice(struct rollup_view *query)
+{
+    const struct rollup_lost *lost = &query->status.lost;
+    struct rollup_range kept = query->status.kept;
+    size_t size;
+
+    if (lost->count > 0)
+        (void)snprintf(query->notice, sizeof query->notice,
+                       "%" PRIu64 " window%s from %s to %s could not be updated, since rows had "
+                       "expired or were pruned (use SELECT INTO, or RELEASE FROZEN WINDOWS for "
+                       "those that SHOW FROZEN WINDOWS lists)",
+                       lost->count, lost->count == 1 ? "" : "s",
+                       quote_time(lost->range.from_ns).text, quote_time(lost->range.to_ns).text);
+    size = strlen(query->notice);
+    if (!rollup_windows_is_empty(kept))
+        (void)snprintf(query->notice + size, sizeof query->notice - size,
+                       "%sresults from %s to %s may include deleted rows, since a delete has no "
+                       "complete record: repeat it in the target",
+                       size > 0 ? "; " : "", quote_time(kept.from_ns).text,
+                       quote_time(kept.to_ns).text);
+}
+
+static void add_queries(void *ctx, uint64_t key, const void *record, size_t size)
 {
     const struct rollup_status *statuses = record;
-    const struct visitor *visitor = ctx;
+    struct rollup_views *queries = ctx;
 
     (void)key;
-    for (size_t i = 0; i < size / sizeof *statuses; i++)
-        visitor->visit(visitor->ctx, &statuses[i]);
+    for (size_t i = 0; i < size / sizeof *statuses; i++) {
+        struct rollup_view query = {.status = statuses[i],
+                                    .is_due = queries->now_ns >= statuses[i].due_ns};
+
+        if (query.is_due)
+            query.overdue_ms = (uint64_t)(queries->now_ns - query.status.due_ns) / NS_PER_MS;
+        query.overdue_s = query.overdue_ms / 1000;
+        write_notice(&query);
+        if (ARRAY_GROW(queries->items, queries->capacity, queries->count, 4))
+            queries->items[queries->count++] = query;
+    }
 }
 
-static void each_status(void (*visit)(void *ctx, const struct rollup_status *status), void *ctx)
+/* The caller frees the items. Without memory, some are missing. */
+static struct rollup_views read_queries(const struct node *node)
 {
-    (void)report_table_each(REPORT_ROLLUPS, 0, visit_statuses, &(struct visitor){visit, ctx});
+    struct rollup_views queries = {.now_ns = site_time_now(&node->time)};
+
+    (void)report_table_each(REPORT_ROLLUPS, 0, add_queries, &queries);
+    return queries;
 }
+
+/* ---- Status and metrics ---------------------------------------------------------------------- */
+
+#define QUERY(member) FIGURE(struct rollup_view, member)
+static const struct figure query_figures[] = {
+    {QUERY(status.database), "database", .label = "database"},
+    {QUERY(status.name), "name", .label = "query"},
+    {QUERY(status.complete_ns), "complete_ns"},
+    {QUERY(overdue_s), "overdue_s", "millrace_rollup_overdue_seconds",
+     "How long a continuous query has been behind its schedule; only on the meta leader"},
+    {QUERY(status.backlog), "backlog_windows", "millrace_rollup_backlog_windows",
+     "Windows that a continuous query has yet to compute; only on the meta leader"},
+    {QUERY(status.backlog_rows), "backlog_rows", "millrace_rollup_backlog_rows",
+     "Estimated rows of its source that a continuous query has yet to read; only on the meta "
+     "leader"},
+    {QUERY(status.lost.count), NULL, "millrace_rollup_lost_windows",
+     "Windows that a continuous query could not update; only on the meta leader"},
+    {QUERY(status.windows), "windows"},
+    {QUERY(status.skipped), "skipped_windows"},
+    {QUERY(status.rows), "rows"},
+    {QUERY(status.rejected), "rejected_rows"},
+    {QUERY(status.rejection), "rejection"},
+    {QUERY(status.error), "error"},
+    {QUERY(notice), "notice"},
+    {0},
+};
 
 static json_t *range_json(struct rollup_range range)
 {
@@ -46,180 +113,75 @@ static json_t *range_json(struct rollup_range range)
                      (json_int_t)range.to_ns - 1);
 }
 
-static void put_times(struct rollup_range range, struct bytes *out)
-{
-    bytes_put_text(out, " from ");
-    bytes_put_text(out, quote_time(range.from_ns).text);
-    bytes_put_text(out, " to ");
-    bytes_put_text(out, quote_time(range.to_ns).text);
-}
-
-static json_t *notice_json(const struct rollup_status *status)
-{
-    struct bytes text = {0};
-    char lost[64];
-    json_t *json;
-
-    if (status->lost.count > 0) {
-        (void)snprintf(lost, sizeof lost, "%" PRIu64 " window%s", status->lost.count,
-                       status->lost.count == 1 ? "" : "s");
-        bytes_put_text(&text, lost);
-        put_times(status->lost.range, &text);
-        bytes_put_text(&text, " could not be updated, since rows had expired or were pruned"
-                              " (use SELECT INTO, or RELEASE FROZEN WINDOWS for those that SHOW "
-                              "FROZEN WINDOWS lists)");
-    }
-    if (!rollup_windows_is_empty(status->kept)) {
-        bytes_put_text(&text, text.size > 0 ? "; results" : "results");
-        put_times(status->kept, &text);
-        bytes_put_text(&text, " may include deleted rows, since a delete has no complete record: "
-                              "repeat it in the target");
-    }
-    bytes_put_u8(&text, 0);
-    json = json_string(text.failed ? "" : (const char *)text.data);
-    bytes_fini(&text);
-    return json;
-}
-
-static void add_status(void *ctx, const struct rollup_status *status)
-{
-    const struct listing *listing = ctx;
-    int64_t overdue_ns = listing->now_ns > status->due_ns ? listing->now_ns - status->due_ns : 0;
-    json_t *lost = range_json(status->lost.range);
-    json_t *query = json_pack(
-        "{s:o, s:o, s:I, s:I, s:I, s:I, s:I, s:I, s:I, s:o, s:o}", "database",
-        status_text_json(status->database), "name", status_text_json(status->name), "complete_ns",
-        (json_int_t)status->complete_ns, "overdue_s", (json_int_t)(overdue_ns / 1000000000),
-        "backlog_windows", (json_int_t)status->backlog, "windows", (json_int_t)status->windows,
-        "skipped_windows", (json_int_t)status->skipped, "rows", (json_int_t)status->rows,
-        "rejected_rows", (json_int_t)status->rejected, "rejection",
-        status_text_json(status->rejection), "error", status_text_json(status->error));
-
-    if (json_is_object(lost))
-        (void)json_object_set_new(lost, "count", json_integer((json_int_t)status->lost.count));
-    (void)json_object_set_new(query, "backlog_rows",
-                              json_integer((json_int_t)status->backlog_rows));
-    (void)json_object_set_new(query, "lost", lost);
-    (void)json_object_set_new(query, "not_cleared", range_json(status->kept));
-    (void)json_object_set_new(query, "notice", notice_json(status));
-    (void)json_array_append_new(listing->list, query);
-}
-
 json_t *status_rollups_json(const struct node *node)
 {
-    struct listing listing = {site_time_now(&node->time), json_array()};
-
-    each_status(add_status, &listing);
-    return listing.list;
-}
-
-/* A round may be long, but one that fails is soon retried. */
-enum { ROUND_PATIENCE_MS = 300 * 1000, RETRY_PATIENCE_MS = 10 * 1000 };
-
-struct recording {
-    int64_t now_ns;
-    uint64_t process;
-    config_gateways_flow_fn take;
-    void *ctx;
-};
-
-static void add_records(void *ctx, const struct rollup_status *status)
-{
-    const struct recording *recording = ctx;
-    bool has_failed = status->error[0] != '\0', is_due = recording->now_ns >= status->due_ns;
-    uint64_t overdue_ms = is_due ? (uint64_t)(recording->now_ns - status->due_ns) / NS_PER_MS : 0;
-    json_t *notice = notice_json(status);
-    struct flow flow;
-
-    flow_init(&flow, FLOW_ROLLUP, status->database, status->name);
-    flow.state = is_due || has_failed ? FLOW_WORKING : FLOW_IDLE;
-    flow.has_succeeded = status->complete_ns != 0;
-    flow.quiet_ms = worker_now_ms() - status->worked_ms;
-    if (!has_failed && overdue_ms < flow.quiet_ms)
-        flow.quiet_ms = overdue_ms;
-    flow.patience_ms = has_failed ? RETRY_PATIENCE_MS : ROUND_PATIENCE_MS;
-    flow_set_text(flow.cause, "%s", status->error);
-    if (!rollup_windows_is_empty(status->kept) && notice != NULL)
-        flow_set_text(flow.warning, "%s", json_string_value(notice));
-    flow.lost = status->rejected;
-    flow_set_text(flow.loss, "its target rejected rows: %s", status->rejection);
-    recording->take(recording->ctx, recording->process, &flow);
-
-    flow_init(&flow, FLOW_ROLLUP, status->database, status->name);
-    flow.state = FLOW_IDLE;
-    (void)snprintf(flow.part, sizeof flow.part, "frozen windows");
-    flow.lost = status->lost.count;
-    flow_set_text(flow.loss, "%s", notice != NULL ? json_string_value(notice) : "");
-    flow_set_text(flow.remedy, "keep the rows of its source for as long as late ones arrive");
-    recording->take(recording->ctx, 0, &flow);
-    json_decref(notice);
-}
-
-void status_rollups_flows(const struct node *node, uint64_t process, config_gateways_flow_fn take,
-                          void *ctx)
-{
-    each_status(add_records, &(struct recording){site_time_now(&node->time), process, take, ctx});
-}
-
-static void add_discard(void *list, uint64_t key, const void *record, size_t size)
-{
-    static const char *const kinds[] = {[MARK_POSITION] = "subscription", [MARK_UPLINK] = "uplink"};
-    const struct discard *discard = record;
-
-    (void)key, (void)size;
-    (void)json_array_append_new(
-        list,
-        json_pack("{s:o, s:s, s:o, s:I, s:I}", "database", status_text_json(discard->database),
-                  "kind", kinds[discard->kind], "name", status_text_json(discard->name), "rows",
-                  (json_int_t)discard->rows, "oldest_ns", (json_int_t)discard->oldest_ns));
-}
-
-json_t *status_discards_json(void)
-{
+    struct rollup_views queries = read_queries(node);
     json_t *list = json_array();
 
-    (void)report_table_each(REPORT_DISCARD, 0, add_discard, list);
+    STATUS_EACH (query, queries) {
+        json_t *json = figure_json(query_figures, query);
+        json_t *lost = range_json(query->status.lost.range);
+
+        if (json_is_object(lost))
+            figure_set(lost, "count", json_integer((json_int_t)query->status.lost.count));
+        figure_set(json, "lost", lost);
+        figure_set(json, "not_cleared", range_json(query->status.kept));
+        (void)json_array_append_new(list, json);
+    }
+    free(queries.items);
     return list;
 }
 
 void status_rollups_metrics(const struct node *node, struct bytes *out)
 {
-    static const struct {
-        const char *name, *member, *help;
-    } gauges[] = {
-        {"millrace_rollup_overdue_seconds", "overdue_s",
-         "How long a continuous query has been behind its schedule; only on the meta leader"},
-        {"millrace_rollup_backlog_windows", "backlog_windows",
-         "Windows that a continuous query has yet to compute; only on the meta leader"},
-        {"millrace_rollup_backlog_rows", "backlog_rows",
-         "Estimated rows of its source that a continuous query has yet to read; only on the meta "
-         "leader"},
-        {"millrace_rollup_lost_windows", "lost",
-         "Windows that a continuous query could not update; only on the meta leader"},
-    };
-    json_t *list = status_rollups_json(node), *query;
-    size_t at;
+    struct rollup_views queries = read_queries(node);
 
-    for (size_t i = 0; i < sizeof gauges / sizeof *gauges; i++) {
-        metric_put_header(out, gauges[i].name, "gauge", gauges[i].help);
-        json_array_foreach(list, at, query)
-        {
-            json_t *value = json_object_get(query, gauges[i].member);
+    figure_list_metrics(query_figures, STATUS_ITEMS(queries), out);
+    free(queries.items);
+}
 
-            if (json_is_object(value))
-                value = json_object_get(value, "count");
-            metric_put_sample(out, "%s", gauges[i].name);
-            metric_put_label(
-                out, "{database=",
-                slice_from_text(json_string_value(json_object_get(query, "database"))));
-            metric_put_label(
-                out, ",query=", slice_from_text(json_string_value(json_object_get(query, "name"))));
-            metric_put_sample(out, "} %" JSON_INTEGER_FORMAT "\n", json_integer_value(value));
-        }
+/* ---- Flows ----------------------------------------------------------------------------------- */
+
+static void describe_rounds(const struct rollup_view *query, struct flow *ret_flow)
+{
+    const struct rollup_status *status = &query->status;
+    bool has_failed = status->error[0] != '\0';
+
+    flow_init(ret_flow, FLOW_ROLLUP, status->database, status->name);
+    ret_flow->state = query->is_due || has_failed ? FLOW_WORKING : FLOW_IDLE;
+    ret_flow->has_succeeded = status->complete_ns != 0;
+    ret_flow->quiet_ms = worker_now_ms() - status->worked_ms;
+    if (!has_failed)
+        ret_flow->quiet_ms = min_u64(ret_flow->quiet_ms, query->overdue_ms);
+    ret_flow->patience_ms = has_failed ? RETRY_PATIENCE_MS : ROUND_PATIENCE_MS;
+    flow_set_text(ret_flow->cause, "%s", status->error);
+    if (!rollup_windows_is_empty(status->kept))
+        flow_set_text(ret_flow->warning, "%s", query->notice);
+    ret_flow->lost = status->rejected;
+    flow_set_text(ret_flow->loss, "its target rejected rows: %s", status->rejection);
+}
+
+static void describe_frozen_windows(const struct rollup_view *query, struct flow *ret_flow)
+{
+    flow_init(ret_flow, FLOW_ROLLUP, query->status.database, query->status.name);
+    ret_flow->state = FLOW_IDLE;
+    STATUS_SET_TEXT(ret_flow->part, "frozen windows");
+    ret_flow->lost = query->status.lost.count;
+    flow_set_text(ret_flow->loss, "%s", query->notice);
+    flow_set_text(ret_flow->remedy, "keep the rows of its source for as long as late ones arrive");
+}
+
+void status_rollups_flows(const struct node *node, uint64_t process, config_gateways_flow_fn take,
+                          void *ctx)
+{
+    struct rollup_views queries = read_queries(node);
+    struct flow flow;
+
+    STATUS_EACH (query, queries) {
+        describe_rounds(query, &flow);
+        take(ctx, process, &flow);
+        describe_frozen_windows(query, &flow);
+        take(ctx, 0, &flow);
     }
-    json_decref(list);
-    metric_put_header(
-        out, "millrace_dropped_unread_rows_total", "counter",
-        "Estimated rows that this node dropped with a database before a reader had them");
-    metric_put_sample(out, "millrace_dropped_unread_rows_total %" PRIu64 "\n", discards_total());
+    free(queries.items);
 }

@@ -1,6 +1,6 @@
 /*
- * Shared settings that differ between nodes (node/cluster/health/peer_settings.h), in status and
- * metrics.
+ * Shared settings that differ between nodes (node/cluster/health/peer_settings.h), in facts,
+ * status and metrics.
  */
 #include <inttypes.h>
 #include <stdio.h>
@@ -20,57 +20,64 @@ void status_name_nodes(const uint64_t *servers, uint32_t count,
                                  i == 0 ? start : ",", servers[i]);
 }
 
-static json_t *difference_json(uint32_t setting, const uint64_t *servers, uint32_t count)
+static void explain(uint32_t setting, struct status_difference *difference)
 {
-    const char *name = shared_settings_name(setting);
-    char ids[STATUS_NODES_TEXT_SIZE], detail[sizeof ids + 256];
-    json_t *nodes = json_array();
+    char ids[STATUS_NODES_TEXT_SIZE];
 
-    status_name_nodes(servers, count, ids);
-    for (uint32_t i = 0; i < count; i++)
-        (void)json_array_append_new(nodes, json_integer((json_int_t)servers[i]));
+    status_name_nodes(difference->servers, difference->count, ids);
     if (setting == SHARED_ACCESS)
-        (void)snprintf(detail, sizeof detail,
+        (void)snprintf(difference->detail, sizeof difference->detail,
                        "the site is open to clients without credentials through %s: give all nodes "
                        "the same %s",
-                       ids, name);
+                       ids, difference->setting);
     else if (setting == SHARED_TLS)
-        (void)snprintf(detail, sizeof detail,
+        (void)snprintf(difference->detail, sizeof difference->detail,
                        "the site is open to connections without TLS through %s: give all nodes a "
                        "certificate and the same %s",
-                       ids, name);
+                       ids, difference->setting);
     else
-        (void)snprintf(detail, sizeof detail, "%s differs on %s: give all nodes the same value",
-                       name, ids);
-    return json_pack("{s:s, s:o, s:b, s:s}", "setting", name, "nodes", nodes, "open",
-                     setting <= SHARED_TLS, "detail", detail);
+        (void)snprintf(difference->detail, sizeof difference->detail,
+                       "%s differs on %s: give all nodes the same value", difference->setting, ids);
 }
 
-json_t *status_settings_json(const struct node *node)
+void status_settings_gather(const struct node *node, struct status_facts *facts)
+{
+    for (uint32_t setting = 0; setting < SHARED_SETTINGS; setting++) {
+        struct status_difference difference = {.setting = shared_settings_name(setting),
+                                               .is_open = setting <= SHARED_TLS};
+
+        difference.count = peer_settings_outliers(node, setting, difference.servers);
+        if (difference.count == 0)
+            continue;
+        explain(setting, &difference);
+        STATUS_ADD(facts, differences, difference);
+    }
+}
+
+json_t *status_settings_json(const struct status_facts *facts)
 {
     json_t *list = json_array();
 
-    for (uint32_t setting = 0; setting < SHARED_SETTINGS; setting++) {
-        uint64_t servers[MEMBERS_MAX];
-        uint32_t count = peer_settings_outliers(node, setting, servers);
+    STATUS_EACH (difference, facts->differences) {
+        json_t *nodes = json_array();
 
-        if (count > 0)
-            (void)json_array_append_new(list, difference_json(setting, servers, count));
+        for (uint32_t i = 0; i < difference->count; i++)
+            (void)json_array_append_new(nodes, json_integer((json_int_t)difference->servers[i]));
+        (void)json_array_append_new(
+            list, json_pack("{s:s, s:o, s:b, s:s}", "setting", difference->setting, "nodes", nodes,
+                            "open", difference->is_open, "detail", difference->detail));
     }
     return list;
 }
 
-void status_settings_metrics(const struct node *node, struct bytes *out)
+void status_settings_metrics(const struct status_facts *facts, struct bytes *out)
 {
     metric_put_header(out, "millrace_setting_differs", "gauge",
                       "1 for each node that differs in a setting that must be equal on all nodes");
-    for (uint32_t setting = 0; setting < SHARED_SETTINGS; setting++) {
-        uint64_t servers[MEMBERS_MAX];
-        uint32_t count = peer_settings_outliers(node, setting, servers);
-
-        for (uint32_t i = 0; i < count; i++)
+    STATUS_EACH (difference, facts->differences) {
+        for (uint32_t i = 0; i < difference->count; i++)
             metric_put_sample(out,
                               "millrace_setting_differs{setting=\"%s\",server=\"%" PRIu64 "\"} 1\n",
-                              shared_settings_name(setting), servers[i]);
+                              difference->setting, difference->servers[i]);
     }
 }

@@ -1,209 +1,183 @@
 /*
- * Certificates in a node's status, readiness and metrics.
+ * Certificates in a node's facts, readiness, status and metrics.
  *
  * The problems, most urgent first: our own certificate is outside its validity period; a connection
  * to a peer fails over a validity period (client/common/net/tls_peers.h); changed files are not in
  * use. A managed node has none of those, but may lack the site's CA or that of its clients.
  *
- * The *warnings* concern only some clients of a managed node, so they leave it ready.
- *
  * Thread   Any, between keys_open() and keys_close().
  */
 #include <inttypes.h>
 #include <stdio.h>
-#include <string.h>
 
 #include "client/common/net/tls.h"
 #include "client/common/net/tls_peers.h"
 #include "node/api/status/status_internal.h"
 #include "node/site/authority/authority.h"
 #include "node/site/authority/authority_choice.h"
-#include "replication/link/link_book.h"
-#include "storage/base/metric.h"
-#include "storage/text/encoding.h"
 
-#define RELOAD_FAILED "reload_failed"
-#define MANAGED       "managed"
+#define CHECK_CLOCKS                                                                       \
+    "if the clocks are right, renew the certificate; otherwise set them and run millrace " \
+    "cluster confirm-clock"
 
-struct problems {
-    uint32_t count;
-    struct tls_problem {
-        uint64_t node; /* The owner of the certificate, or the node that rejects ours. */
-        const char *reason;
-        char detail[ERR_DETAIL_MAX];
-    } list[MEMBERS_MAX + 3];
-};
+/* ---- Facts ----------------------------------------------------------------------------------- */
 
-static void add(struct problems *problems, uint64_t node, const char *reason, const char *start,
+static void add(struct status_tls *tls, struct status_tls_problem problem, const char *start,
                 const char *rest)
 {
-    struct tls_problem *problem = &problems->list[problems->count++];
-
-    *problem = (struct tls_problem){.node = node, .reason = reason};
-    (void)snprintf(problem->detail, sizeof problem->detail, "%s%s", start, rest);
+    (void)snprintf(problem.detail, sizeof problem.detail, "%s%s", start, rest);
+    tls->problems.items[tls->problems.count++] = problem;
 }
 
-/* Connections check the files for changes, but an idle single node has none. */
-static struct tls_keys *take_newest(const struct node *node)
-{
-    tls_look(node->tls);
-    return tls_take(node->tls);
-}
-
-static void find_problems(const struct node *node, struct problems *problems)
+/* A problem is critical if the node's own certificate is unusable, since it then serves no client
+ * over TLS. `tls` is zeroed. */
+static void inspect(const struct node *node, struct status_tls *tls)
 {
     static const char *const reasons[] = {[TLS_PEER_EXPIRED] = "expired",
                                           [TLS_PEER_NOT_YET_VALID] = "not_yet_valid",
                                           [TLS_PEER_REJECTS_OURS] = "rejects_ours"};
-    struct tls_keys *keys = take_newest(node);
-    enum tls_verdict own = keys->is_managed ? TLS_VALID : tls_time_check(keys->period);
+    struct tls_keys *keys;
+    enum tls_verdict own;
 
-    tls_keys_unref(keys);
-    problems->count = 0;
+    tls_look(node->tls); /* Connections check the files too, but an idle single node has none. */
+    keys = tls_take(node->tls);
+    tls->is_managed = keys->is_managed;
+    STATUS_SET_TEXT(tls->identity, keys->own.uri);
+    STATUS_SET_TEXT(tls->serial, keys->serial);
+    tls->begins_s = keys->period.begins_s;
+    tls->expires_s = keys->expires_s;
+    tls->now_s = tls_time_now().unix_s;
     if (authority_check(node) != ERR_OK)
-        add(problems, node->server, MANAGED, "", err_detail());
+        add(tls,
+            (struct status_tls_problem){node->server, "managed",
+                                        "a node gets the site's CA from its peers, and those of "
+                                        "clients from stored secrets",
+                                        .is_critical = true},
+            "", err_detail());
+    own = keys->is_managed ? TLS_VALID : tls_time_check(keys->period);
     if (own != TLS_VALID)
-        add(problems, node->server,
-            reasons[own == TLS_EXPIRED ? TLS_PEER_EXPIRED : TLS_PEER_NOT_YET_VALID],
+        add(tls,
+            (struct status_tls_problem){
+                node->server,
+                reasons[own == TLS_EXPIRED ? TLS_PEER_EXPIRED : TLS_PEER_NOT_YET_VALID],
+                CHECK_CLOCKS, .is_critical = true},
             "this node's certificate ", err_detail());
+    tls_keys_unref(keys);
     MEMBERS_EACH (slot, peer, &node->members) {
         struct tls_peer_note note;
 
         if (tls_peers_note(peer, &note))
-            add(problems, peer, reasons[note.problem], "", note.text);
+            add(tls,
+                (struct status_tls_problem){peer, reasons[note.problem], .action = CHECK_CLOCKS},
+                "", note.text);
     }
     if (tls_rejected(node->tls) != ERR_OK)
-        add(problems, node->server, RELOAD_FAILED,
+        add(tls,
+            (struct status_tls_problem){
+                node->server, "reload_failed",
+                .action = "correct the files, or the clocks; the old certificate stays in use"},
             "the changed TLS files are not in use: ", err_detail());
 }
 
 bool status_tls_has_problem(const struct node *node)
 {
-    struct problems problems;
+    struct status_tls tls = {0};
 
-    if (node->tls == NULL)
-        return false;
-    find_problems(node, &problems);
-    if (problems.count > 0)
-        (void)err_set(ERR_UNAVAILABLE, "%s", problems.list[0].detail);
-    return problems.count > 0;
+    if (node->tls != NULL)
+        inspect(node, &tls);
+    if (tls.problems.count > 0)
+        (void)err_set(ERR_UNAVAILABLE, "%s", tls.problems.items[0].detail);
+    return tls.problems.count > 0;
 }
 
-static const char *action_for(const char *reason)
+static void add_warning(void *ctx, const struct authority_choice_warning *found)
 {
-    if (strcmp(reason, MANAGED) == 0)
-        return "a node gets the site's CA from its peers, and those of clients from stored secrets";
-    if (strcmp(reason, RELOAD_FAILED) == 0)
-        return "correct the files, or the clocks; the old certificate stays in use";
-    return "if the clocks are right, renew the certificate; otherwise set them and run millrace "
-           "cluster confirm-clock";
+    struct status_tls_warning warning = {.reason = found->reason,
+                                         .is_critical = found->is_critical};
+    struct status_facts *facts = ctx;
+
+    STATUS_SET_TEXT(warning.about, found->about);
+    STATUS_SET_TEXT(warning.detail, found->detail);
+    STATUS_SET_TEXT(warning.action, found->action);
+    STATUS_ADD(facts, tls.warnings, warning);
 }
 
-static json_t *problem_json(const struct tls_problem *problem)
+void status_tls_gather(const struct worker *worker, struct status_facts *facts)
 {
-    struct slice detail = {problem->detail, strlen(problem->detail)};
+    const struct options *options = worker_options(worker);
+    struct status_tls_warning ignored = {
+        .reason = "ignored",
+        .action = "remove that from the file, and reload the node; " OPTIONS_OWN_CERTIFICATE};
 
-    return json_pack("{s:I, s:s, s:s%, s:s}", "server", (json_int_t)problem->node, "reason",
-                     problem->reason, "detail", detail.data, encoding_valid(detail), "action",
-                     action_for(problem->reason));
+    facts->tls.is_on = worker->node->tls != NULL;
+    if (!facts->tls.is_on)
+        return;
+    facts->tls.mode = options->tls.demand ? "demand" : "accept";
+    inspect(worker->node, &facts->tls);
+    if (!facts->tls.is_managed)
+        return;
+    authority_choice_warnings(worker->node, add_warning, facts);
+    (void)snprintf(ignored.detail, sizeof ignored.detail,
+                   "a managed node ignores %s in its configuration file", options->tls.ignored);
+    if (options->tls.ignored[0] != '\0')
+        STATUS_ADD(facts, tls.warnings, ignored);
 }
 
-static void add_warning(void *list, const struct authority_choice_warning *warning)
+/* ---- Status and metrics ---------------------------------------------------------------------- */
+
+static const struct figure tls_figures[] = {
+    {FIGURE(struct status_tls, mode), "mode"},
+    {FIGURE(struct status_tls, identity), "identity"},
+    {FIGURE(struct status_tls, serial), "serial"},
+    {FIGURE(struct status_tls, begins_s), "begins_unix_s",
+     "millrace_tls_certificate_begins_seconds",
+     "Unix time at which the node's certificate becomes valid"},
+    {FIGURE(struct status_tls, expires_s), "expires_unix_s",
+     "millrace_tls_certificate_expires_seconds",
+     "Unix time at which the node's certificate expires"},
+    {FIGURE(struct status_tls, now_s), "time_unix_s", "millrace_tls_time_seconds",
+     "Unix time against which certificates are validated"},
+    {0},
+};
+
+static const struct figure problem_figures[] = {
+    {FIGURE(struct status_tls_problem, server), "server", .label = "server"},
+    {FIGURE(struct status_tls_problem, reason), "reason", "millrace_tls_problem",
+     "1 for each current problem with a certificate", .label = "reason"},
+    {FIGURE(struct status_tls_problem, detail), "detail"},
+    {FIGURE(struct status_tls_problem, action), "action"},
+    {0},
+};
+
+static const struct figure warning_figures[] = {
+    {FIGURE(struct status_tls_warning, reason), "reason"},
+    {FIGURE(struct status_tls_warning, about), "about"},
+    {FIGURE(struct status_tls_warning, detail), "detail"},
+    {FIGURE(struct status_tls_warning, action), "action"},
+    {FIGURE(struct status_tls_warning, is_critical), "critical"},
+    {0},
+};
+
+json_t *status_tls_json(const struct status_tls *tls)
 {
-    struct slice detail = slice_from_text(warning->detail);
+    json_t *json;
 
-    (void)json_array_append_new(list, json_pack("{s:s, s:s, s:s%, s:s, s:b}", "reason",
-                                                warning->reason, "about", warning->about, "detail",
-                                                detail.data, encoding_valid(detail), "action",
-                                                warning->action, "critical", warning->is_critical));
-}
-
-static json_t *warnings_json(const struct worker *worker)
-{
-    const char *ignored = worker_options(worker)->tls.ignored;
-    json_t *list = json_array();
-    char detail[ERR_DETAIL_MAX];
-
-    authority_choice_warnings(worker->node, add_warning, list);
-    (void)snprintf(detail, sizeof detail, "a managed node ignores %s in its configuration file",
-                   ignored);
-    if (ignored[0] != '\0')
-        add_warning(
-            list,
-            &(struct authority_choice_warning){
-                .reason = "ignored",
-                .about = "",
-                .detail = detail,
-                .action =
-                    "remove that from the file, and reload the node; " OPTIONS_OWN_CERTIFICATE});
-    return list;
-}
-
-json_t *status_tls_json(const struct worker *worker)
-{
-    const struct node *node = worker->node;
-    struct problems problems;
-    struct tls_keys *keys;
-    json_t *list, *json;
-
-    if (node->tls == NULL)
+    if (!tls->is_on)
         return json_pack("{s:s}", "mode", "off");
-    find_problems(node, &problems);
-    list = json_array();
-    for (uint32_t i = 0; i < problems.count; i++)
-        (void)json_array_append_new(list, problem_json(&problems.list[i]));
-    keys = tls_take(node->tls);
-    json =
-        json_pack("{s:s, s:s, s:s, s:I, s:I, s:I, s:o}", "mode",
-                  worker_options(worker)->tls.demand ? "demand" : "accept", "identity",
-                  keys->own.uri, "serial", keys->serial, "begins_unix_s",
-                  (json_int_t)keys->period.begins_s, "expires_unix_s", (json_int_t)keys->expires_s,
-                  "time_unix_s", (json_int_t)tls_time_now().unix_s, "problems", list);
-    if (keys->is_managed) {
-        (void)json_object_set_new(json, MANAGED, json_true());
-        (void)json_object_set_new(json, "warnings", warnings_json(worker));
+    json = figure_json(tls_figures, tls);
+    figure_set(json, "problems", figure_list_json(problem_figures, STATUS_ITEMS(tls->problems)));
+    if (tls->is_managed) {
+        figure_set(json, "managed", json_true());
+        figure_set(json, "warnings",
+                   figure_list_json(warning_figures, STATUS_ITEMS(tls->warnings)));
     }
-    tls_keys_unref(keys);
     return json;
 }
 
-json_t *status_tls_peer_failures(const struct node *node)
+void status_tls_metrics(const struct status_tls *tls, struct bytes *out)
 {
-    json_t *list = json_array();
-
-    MEMBERS_EACH (slot, peer, &node->members) {
-        char text[ERR_DETAIL_MAX];
-
-        if (link_book_failure(node->book, peer, text))
-            (void)json_array_append_new(list, json_pack("{s:I, s:s%}", "server", (json_int_t)peer,
-                                                        "detail", text,
-                                                        encoding_valid(slice_from_text(text))));
-    }
-    return list;
-}
-
-void status_tls_metrics(const struct node *node, struct bytes *out)
-{
-    struct problems problems;
-    struct tls_keys *keys;
-
-    if (node->tls == NULL)
+    if (!tls->is_on)
         return;
-    keys = take_newest(node);
-    metric_put_gauge(out, "millrace_tls_certificate_begins_seconds",
-                     "Unix time at which the node's certificate becomes valid",
-                     (uint64_t)keys->period.begins_s);
-    metric_put_gauge(out, "millrace_tls_certificate_expires_seconds",
-                     "Unix time at which the node's certificate expires",
-                     (uint64_t)keys->expires_s);
-    tls_keys_unref(keys);
-    metric_put_gauge(out, "millrace_tls_time_seconds",
-                     "Unix time against which certificates are validated",
-                     (uint64_t)tls_time_now().unix_s);
-    find_problems(node, &problems);
-    metric_put_header(out, "millrace_tls_problem", "gauge",
-                      "1 for each current problem with a certificate");
-    for (uint32_t i = 0; i < problems.count; i++)
-        metric_put_sample(out, "millrace_tls_problem{server=\"%" PRIu64 "\",reason=\"%s\"} 1\n",
-                          problems.list[i].node, problems.list[i].reason);
+    figure_metrics(tls_figures, tls, out);
+    figure_list_metrics(problem_figures, STATUS_ITEMS(tls->problems), out);
 }

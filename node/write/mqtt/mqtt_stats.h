@@ -27,8 +27,7 @@ enum mqtt_count {
     MQTT_COUNT_KEPT,        /* Messages that are kept as dead letters. */
     MQTT_COUNT_DISCARDED,   /* Messages that should have been kept, and are not. */
     MQTT_COUNT_IMPLAUSIBLE, /* Rows that got the arrival time instead of their own. */
-    MQTT_COUNTS_IN_STATUS,  /* The rest are only metrics. */
-    MQTT_COUNT_LAYOUT_HITS = MQTT_COUNTS_IN_STATUS, /* Messages that had a known layout. */
+    MQTT_COUNT_LAYOUT_HITS, /* Messages that had a known layout. */
     MQTT_COUNT_LAYOUT_MISSES,
     MQTT_COUNTS
 };

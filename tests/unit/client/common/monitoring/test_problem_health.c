@@ -1,11 +1,13 @@
 #include <criterion/criterion.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "client/common/monitoring/problem_health.h"
-#include "client/common/monitoring/problem_status.h"
+#include "node/api/status/problem_status.h"
 
 static json_t *status; /* That of node 1. */
+static struct status_facts facts = {.server = 1, .is_ready = true, .meta.leader = 1};
 
 static json_t *parse(const char *text)
 {
@@ -23,6 +25,8 @@ static json_t *parse(const char *text)
 static void free_status(void)
 {
     json_decref(status);
+    free(facts.survey);
+    facts.survey = NULL;
 }
 
 TestSuite(problem_health, .fini = free_status);
@@ -67,6 +71,13 @@ static void observe(int from, int to, const char *members)
         json_object_set_new(item("nodes", to), "up", json_boolean(problem_flag(link, "connected")));
 }
 
+static const struct survey *survey(void)
+{
+    free(facts.survey);
+    facts.survey = survey_read(status);
+    return facts.survey;
+}
+
 /* The kind and subject of each problem, with "!" if it is critical. */
 static const char *listed(void)
 {
@@ -75,7 +86,8 @@ static const char *listed(void)
     size_t size = 0;
 
     text[0] = '\0';
-    problem_status_add_site(list, status);
+    (void)survey();
+    problem_status_add_site(list, &facts);
     for (size_t at = 0; at < json_array_size(list); at++) {
         const json_t *problem = json_array_get(list, at);
 
@@ -100,7 +112,7 @@ Test(problem_health, a_cut_link_between_running_nodes_is_critical_and_neither_is
     report(1, "{'hears': [3]}");
     observe(1, 2, CUT);
     cr_assert_str_eq(listed(), "link: link between nodes 1 and 2!");
-    cr_assert(problem_health_is_cut_off(status, 2));
+    cr_assert(problem_health_is_cut_off(survey(), 2));
     make_site(3);
     observe(3, 2, SILENT);
     cr_assert_str_eq(listed(), "link: link between nodes 2 and 3!");
@@ -117,7 +129,7 @@ Test(problem_health, a_node_that_nobody_hears_is_only_down)
     observe(3, 2, CUT);
     observe(2, 3, LOSSY);
     cr_assert_str_eq(listed(), "node_down: node 2!");
-    cr_assert_not(problem_health_is_cut_off(status, 2));
+    cr_assert_not(problem_health_is_cut_off(survey(), 2));
 }
 
 Test(problem_health, a_node_that_has_just_died_is_no_cut_link)
@@ -183,7 +195,7 @@ Test(problem_health, a_bad_switch_blames_no_node_and_hides_no_cut)
         for (int b = a + 1; b <= 12; b++)
             observe(a, b, a == 11 ? CUT : LOSSY);
     }
-    problem_health_add(list, status);
+    problem_health_add(list, survey());
     cr_assert_eq(json_array_size(list), 32);
     cr_assert_str_eq(problem_string(json_array_get(list, 0), "subject"),
                      "link between nodes 11 and 12");
@@ -215,12 +227,26 @@ Test(problem_health, the_advice_of_a_node_that_is_cut_off_is_a_symptom_while_the
     json_t *clock = parse("{'kind': 'clock', 'server': 2, 'cause': '+900 s off'}");
 
     make_site(3);
-    cr_assert_not(problem_status_is_symptom(advice, status));
+    cr_assert_not(problem_health_is_symptom(survey(), advice));
     observe(1, 2, CUT);
-    cr_assert(problem_status_is_symptom(advice, status));
-    cr_assert_not(problem_status_is_symptom(clock, status));
+    cr_assert(problem_health_is_symptom(survey(), advice));
+    cr_assert_not(problem_health_is_symptom(survey(), clock));
     json_object_set_new(status, "ready", json_false());
-    cr_assert_not(problem_status_is_symptom(advice, status));
+    cr_assert_not(problem_health_is_symptom(survey(), advice));
     json_decref(advice);
     json_decref(clock);
+}
+
+Test(problem_health, a_survey_is_written_as_it_was_read)
+{
+    json_t *again;
+
+    make_site(3);
+    report(2, STALLS);
+    observe(1, 2, CUT);
+    again = survey_json(survey());
+    json_decref(status);
+    status = again;
+    cr_assert_str_eq(listed(), "link: link between nodes 1 and 2!");
+    cr_assert_eq(survey()->nodes[1].report.stalled_ms, 7500);
 }

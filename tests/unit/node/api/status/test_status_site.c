@@ -5,19 +5,16 @@
 
 static void expect_wait(const char *reason)
 {
-    char text[STATUS_SITE_TEXT_SIZE];
-    bool settled = status_site_is_settled(&view, text);
-
-    cr_assert_eq(settled, reason[0] == '\0', "%s", text);
-    cr_assert(settled ? text[0] == '\0' : strstr(text, reason) != NULL, "%s", text);
+    status_site_assess(&view);
+    cr_assert_eq(view.is_settled, reason[0] == '\0', "%s", view.waits_for);
+    cr_assert(view.is_settled ? view.waits_for[0] == '\0' : strstr(view.waits_for, reason) != NULL,
+              "%s", view.waits_for);
 }
 
-static void expect_lacks_space(const char *wanted)
+static void expect_lacks_space(bool wanted)
 {
-    json_t *site = status_site_json(&view);
-
-    expect_json(json_object_get(site, "lacks_space"), wanted);
-    json_decref(site);
+    status_site_assess(&view);
+    cr_assert_eq(view.lacks_space, wanted);
 }
 
 static bool has_metric(const struct site_view *of, const char *line)
@@ -25,6 +22,7 @@ static bool has_metric(const struct site_view *of, const char *line)
     struct bytes text = {0};
     bool found;
 
+    status_site_assess(&view);
     status_site_metrics(of, &text);
     found = memmem(text.data, text.size, line, strlen(line)) != NULL;
     bytes_fini(&text);
@@ -79,15 +77,15 @@ Test(status_site, says_why_the_replicas_of_a_dead_node_stay)
     expect_wait("no node is free");
     add_empty_node();
     place(0, 11, 0);
-    expect_lacks_space("false");
+    expect_lacks_space(false);
     view.facts.disks[3].total_bytes = 1000;
     expect_wait("no node has room for a replica of shard 0");
     view.facts.disks[3].total_bytes = UINT64_C(252) << 30;
     view.facts.disks[3].free_bytes = UINT64_C(7) << 30;
     expect_wait("node 4 has 7168 MiB free and needs 8193 MiB");
-    expect_lacks_space("true");
+    expect_lacks_space(true);
     view.facts.disks[3].free_bytes = UINT64_C(8193) << 20;
-    expect_lacks_space("false");
+    expect_lacks_space(false);
 }
 
 Test(status_site, waits_until_a_leaving_node_is_retired)

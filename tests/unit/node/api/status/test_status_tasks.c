@@ -1,7 +1,7 @@
 #include <criterion/criterion.h>
 #include <stdlib.h>
 
-#include "client/common/monitoring/problem_flow.h"
+#include "node/api/status/problem_flow.h"
 #include "node/api/status/status_health.h"
 #include "node/api/status/status_tasks.h"
 
@@ -59,20 +59,21 @@ Test(status_tasks, a_summary_arrives_under_the_keys_that_other_releases_know)
 
 Test(status_tasks, the_health_in_a_report_outlasts_it_and_has_its_true_sender_and_age)
 {
-    json_t *reports;
+    static struct survey_report report;
 
     cr_assert_eq(put(2, REPORT("\"problems\":[],\"health\":{\"server\":9,\"age_ms\":0}"), 1000),
                  ERR_OK);
     cr_assert_eq(put(3, REPORT("\"problems\":[],\"health\":[1]"), 1000), ERR_OK);
     cr_assert_eq(put(4, REPORT("\"problems\":[]"), 1000), ERR_OK);
-    reports = status_health_json(9000);
-    cr_assert_eq(json_array_size(reports), 1);
-    cr_assert_eq(problem_integer(json_array_get(reports, 0), "server"), 2);
-    cr_assert_eq(problem_integer(json_array_get(reports, 0), "age_ms"), 8000);
-    json_decref(reports);
-    reports = status_health_json(1000 + STATUS_HEALTH_VALID_MS);
-    cr_assert_eq(json_array_size(reports), 0);
-    json_decref(reports);
+    status_health_get(3, 9000, &report);
+    status_health_get(4, 9000, &report);
+    cr_assert_eq(report.server, 0);
+    status_health_get(2, 9000, &report);
+    cr_assert_eq(report.server, 2);
+    cr_assert_eq(report.age_ms, 8000);
+    report.server = 0;
+    status_health_get(2, 1000 + STATUS_HEALTH_VALID_MS, &report);
+    cr_assert_eq(report.server, 0);
 }
 
 Test(status_tasks, reports_of_former_members_are_replaced)

@@ -2,8 +2,8 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "client/common/monitoring/problem_flow.h"
 #include "client/common/protocol/gateway_flows.h"
+#include "node/api/status/problem_flow.h"
 #include "node/site/config/config_ledger.h"
 
 enum { START_S = 1798500000, WEEK_S = PROBLEM_LOSS_SHOWN_S };

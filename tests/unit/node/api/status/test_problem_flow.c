@@ -1,6 +1,6 @@
 #include <criterion/criterion.h>
 
-#include "client/common/monitoring/problem_flow.h"
+#include "node/api/status/problem_flow.h"
 
 static struct problem_origin origin;
 
@@ -64,20 +64,18 @@ Test(problem_flow, the_id_depends_on_the_part_and_not_on_the_cause)
     json_decref(first);
 }
 
-Test(problem_flow, an_uplink_that_does_not_say_it_sends_has_stopped)
+Test(problem_flow, an_uplink_with_an_error_has_stopped_and_its_losses_count_once_all_shards_report)
 {
-    json_t *uplinks =
-        json_loads("[{\"name\": \"a\", \"state\": \"sending\", \"sender\": \"gw\"},"
-                   " {\"name\": \"b\", \"state\": \"a later one\", \"sender\": \"gw\"},"
-                   " {\"name\": \"c\", \"state\": \"sending\", \"lost\": {\"count\": 2}, "
-                   "\"shards_missing\": 1},"
-                   " {\"name\": \"d\", \"state\": \"sending\", \"refused\": {\"count\": 3}}]",
-                   0, NULL);
+    static const struct mark_status uplinks[] = {
+        {"a", .sender = "gw"},
+        {"b", .sender = "gw", .error = "refused"},
+        {"c", .sender = "gw", .lost.count = 2, .shards_missing = 1},
+        {"d", .sender = "gw", .refused.count = 3}};
 
-    problem_flow_add_uplinks(origin, uplinks);
+    for (size_t i = 0; i < sizeof uplinks / sizeof *uplinks; i++)
+        problem_flow_add_uplink(origin, &uplinks[i]);
     cr_assert_eq(json_array_size(origin.list), 2);
     cr_assert_str_eq(problem_string(json_array_get(origin.list, 0), "subject"), "uplink b");
     cr_assert_str_eq(problem_string(json_array_get(origin.list, 1), "subject"), "uplink d");
     cr_assert_eq(problem_integer(json_array_get(origin.list, 1), "count"), 3);
-    json_decref(uplinks);
 }

@@ -1,12 +1,13 @@
 /*
  * problem_flow.h - turns the records of flows (client/common/protocol/flow.h) into findings
- * (problem.h).
+ * (client/common/monitoring/problem.h).
  *
  * Thread   Any.
  */
-#ifndef CLIENT_COMMON_MONITORING_PROBLEM_FLOW_H
-#define CLIENT_COMMON_MONITORING_PROBLEM_FLOW_H
+#ifndef NODE_API_STATUS_PROBLEM_FLOW_H
+#define NODE_API_STATUS_PROBLEM_FLOW_H
 
+#include "client/common/monitoring/mark_status.h"
 #include "client/common/monitoring/problem.h"
 #include "client/common/protocol/flow.h"
 
@@ -23,10 +24,7 @@ struct problem_origin {
  * flow_fn, whose context is a struct problem_origin. */
 void problem_flow_add(void *origin, const struct flow *flow);
 
-/** Add the findings of the member "uplinks" of a status, which is the same on all nodes. */
-void problem_flow_add_uplinks(struct problem_origin origin, const json_t *uplinks);
-
-/** Add those of its member "dropped_unread". */
-void problem_flow_add_dropped(struct problem_origin origin, const json_t *readers);
+/** Add the findings of an uplink, which every node sees alike. */
+void problem_flow_add_uplink(struct problem_origin origin, const struct mark_status *uplink);
 
 #endif

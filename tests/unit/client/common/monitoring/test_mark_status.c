@@ -1,4 +1,4 @@
-#include "client/common/protocol/mark_status.h"
+#include "client/common/monitoring/mark_status.h"
 
 #include <criterion/criterion.h>
 #include <stdlib.h>
@@ -39,9 +39,18 @@ static void expect(const json_t *uplink, const char *key, const char *wanted)
     free(text);
 }
 
+static struct mark_statuses sum(uint32_t shards, int64_t now_ns)
+{
+    struct mark_statuses sums;
+
+    cr_assert(mark_status_sum(lists, shards, now_ns, &sums));
+    return sums;
+}
+
 Test(mark_status, shards_are_added_up_and_deletes_count_once)
 {
     struct mark_item first = idle("hq"), second = idle("hq");
+    struct mark_statuses sums;
     const json_t *hq;
     json_t *uplinks;
 
@@ -58,7 +67,9 @@ Test(mark_status, shards_are_added_up_and_deletes_count_once)
     add(0, first);
     add(1, idle("archive"));
     add(1, second);
-    uplinks = mark_status_json(lists, 3, 100 * SECOND);
+    sums = sum(3, 100 * SECOND);
+    uplinks = mark_status_json(&sums);
+    free(sums.items);
     cr_assert_eq(json_array_size(uplinks), 2);
     expect(json_array_get(uplinks, 0), "state", "\"no sender\"");
     expect(json_array_get(uplinks, 0), "backlog_age_s", "0");
@@ -81,11 +92,11 @@ Test(mark_status, shards_are_added_up_and_deletes_count_once)
 Test(mark_status, metrics_escape_labels_and_omit_what_is_unknown)
 {
     struct bytes text = {0};
-    json_t *uplinks;
+    struct mark_statuses sums;
 
     add(0, idle("a\"\\"));
-    uplinks = mark_status_json(lists, 1, 0);
-    mark_status_metrics(uplinks, &text);
+    sums = sum(1, 0);
+    mark_status_metrics(&sums, &text);
     bytes_put_u8(&text, 0);
     cr_assert_not_null(
         strstr((char *)text.data, "_has_sender{uplink=\"a\\\"\\\\\",database=\"db\"} 0\n"));
@@ -93,5 +104,5 @@ Test(mark_status, metrics_escape_labels_and_omit_what_is_unknown)
     cr_assert_null(strstr((char *)text.data, "\nmillrace_uplink_expires_seconds{"));
     cr_assert_null(strstr((char *)text.data, "\nmillrace_uplink_errors_total{"));
     bytes_fini(&text);
-    json_decref(uplinks);
+    free(sums.items);
 }
