@@ -162,11 +162,12 @@ def test_an_unknown_filter_is_a_warning_whose_remedy_removes_it(make_cluster, br
 
 
 @only_mosquitto
-def test_the_wider_filter_that_release_0_13_left_at_the_broker_is_replaced(make_cluster, broker):
-    with mqtt.Client(broker.port, 4, client_id="millrace-test-hall", clean=False) as earlier:
-        earlier.subscribe("plant/+/+", qos=1)
+def test_a_wider_filter_in_the_record_is_replaced_after_its_backlog(make_cluster, broker):
+    """Release 0.13.0 subscribed to the cover of overlapping topics, and so has left such records."""
+    cluster = make_cluster(nodes=1, shards=1)
+    assert restart(cluster, hall(broker, "plant/+/+")).stop() == 0
     publish(broker, "plant/press/temp", range(20))
-    node = subscribe(make_cluster(nodes=1, shards=1).start(), hall(broker, "plant/+/temp", "plant/oven/+"))
+    node = restart(cluster, hall(broker, "plant/+/temp", "plant/oven/+"))
     wait_unsubscribed(node, broker, "plant/press/force")
     expect_once(node, broker, range(20), "plant/press/temp")
 
