@@ -22,7 +22,7 @@ def frame(kind: int, request: int = 0, payload: bytes = b"", size: Optional[int]
     return b"MRF1" + struct.pack("<I", crc32c(rest)) + rest
 
 
-def hello(agent: bytes = b"test level 2") -> bytes:
+def hello(agent: bytes = b"test level 13") -> bytes:
     """A client's first frame. Every native or peer port responds to it, if only with an error."""
     return frame(HELLO, 0, struct.pack("<IBQQIB", 1, 1, 0, 0, 0, len(agent)) + agent)
 

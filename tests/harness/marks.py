@@ -37,16 +37,16 @@ def mark_call(node, shard, op, **options):
     """Retry until a leader responds. Without a mark in the response, its version is 0."""
     def attempt():
         with socket.create_connection(("127.0.0.1", node.native), TIMEOUT) as connection:
-            exchange(connection, hello(b"test level 6"))
+            exchange(connection, hello())
             kind, payload = exchange(connection, mark_frame(shard, op, **options))
         if kind == ERROR and payload[0] not in PASSING:
             raise MarkError(payload)
         return kind != ERROR and payload
 
     payload = wait_until(attempt, "no leader responds")
-    applied, _, conflict = struct.unpack_from("<QqB", payload)
+    applied, _, flags = struct.unpack_from("<QqB", payload)
     if len(payload) == 17:
-        return Mark(applied, conflict, 0, 0)
+        return Mark(applied, bool(flags & 1), 0, 0)
     kind_at = 18 + payload[17]
     version, _, _, _, since = struct.unpack_from("<QBBqQ", payload, kind_at + 2 + payload[kind_at + 1])
-    return Mark(applied, conflict, version, since)
+    return Mark(applied, bool(flags & 1), version, since)

@@ -9,13 +9,14 @@ import pytest
 from harness import TIMEOUT, must, wait_until
 from harness import influxql
 from harness.cluster import LONG_ELECTION
-from harness.frames import AUTH, ERROR, PING, PONG, WRITE, crc32c, exchange, frame, hello, read_frame
+from harness.frames import AUTH, ERROR, WRITE, crc32c, exchange, frame, hello
 from harness.rows import count_rows, post_times
 
 pytestmark = pytest.mark.default_election_timeout
 
 SMALL = "log: {file_bytes: 32MiB}\n"
-TOPOLOGY, NOT_LEADER, BUSY, DENIED = 6, 7, 8, 19
+WRITE_VIA = 152
+NOT_LEADER, BUSY, DENIED = 7, 8, 19
 ROWS, SERIES = 400, 20
 
 
@@ -103,7 +104,7 @@ def test_a_node_without_replicas_serves_everything_while_they_move(make_cluster)
     assert count_rows(cluster, "--db", "gone", node=empty) == SERIES
 
 
-# ---- Clients that know at most nine nodes ----
+# ---- Writes through other nodes ----
 
 
 def last_entry(node):
@@ -117,32 +118,17 @@ def last_entry(node):
     return b"MRE1" + struct.pack("<I", crc32c(header)) + header + log[at + 64:at + size]
 
 
-class Client:
-    def __init__(self, node, level, token, name="test"):
-        self.socket = socket.create_connection(("127.0.0.1", node.native), TIMEOUT)
-        exchange(self.socket, hello(f"{name} level {level}".encode()))
-        assert exchange(self.socket, frame(AUTH, 0, token.encode()))[0] != ERROR
-
-    def __enter__(self):
-        return self
-
-    def __exit__(self, *_):
-        self.socket.close()
-
-    def topology(self):
-        """The number of nodes, and the leader of the only shard."""
-        payload = exchange(self.socket, frame(TOPOLOGY))[1]
-        return struct.unpack_from("<I", payload)[0], struct.unpack("<Q", payload[-8:])[0]
-
-    def write(self, entry):
-        """The error code; 0: the entry is stored."""
-        kind, payload = exchange(self.socket, frame(WRITE, 0, entry))
-        return payload[0] if kind == ERROR else 0
+def send_entry(node, token, kind, entry):
+    """The error code; 0: the entry is stored."""
+    with socket.create_connection(("127.0.0.1", node.native), TIMEOUT) as connection:
+        exchange(connection, hello())
+        assert exchange(connection, frame(AUTH, 0, token.encode()))[0] != ERROR
+        kind, payload = exchange(connection, frame(kind, 0, entry))
+    return payload[0] if kind == ERROR else 0
 
 
-def test_writes_that_are_forwarded_to_a_tenth_node_keep_permissions_and_limits(make_cluster):
-    settings = SMALL + "access: {required: true}\nlimits: {idle: 1h}\n"  # Two clients are silent while the site grows.
-    cluster = make_cluster(nodes=1, shards=1, workers=1, settings=settings).start()
+def test_writes_that_are_forwarded_keep_permissions_and_limits(make_cluster):
+    cluster = make_cluster(nodes=1, shards=1, workers=1, settings=SMALL + "access: {required: true}\n").start()
     first = cluster.nodes[0]
     entries = {}
     for database in ("other", "plant"):
@@ -153,35 +139,14 @@ def test_writes_that_are_forwarded_to_a_tenth_node_keep_permissions_and_limits(m
         must(first.run("role", "set", name, "writer", "--db", "plant", *limits))
         tokens[name] = must(first.run("token", "add", name)).strip()
     cluster.cluster_command("set", "--replicas", "1")
+    grow(cluster, 1)
+    empty, = set(cluster.nodes) - set(voters(cluster, 0))
 
-    idle = [Client(first, 5, tokens["press"], name) for name in ("libmillrace 0.5.0", "test")]
-
-    # Nodes 2 and 3 share a zone with the first, and get no replica. Nodes 4 to 9 are never started.
-    grow(cluster, 2)
-    for node in cluster.nodes:
-        cluster.add_node("a", wait=False, node=node)
-    empty = cluster.node(2)
-    for _ in range(6):
-        cluster.add_node(node=cluster.new_node(seeds=[first]), wait=False)
-    hidden = [cluster.add_node(zone, wait=False, node=cluster.start_new_node(seeds=[first])) for zone in "bc"]
-    cluster.wait_ready()
-    cluster.cluster_command("set", "--replicas", "3")
-    wait_until(lambda: set(voters(cluster, 0)) == {first, *hidden}, cluster.site_map)
-    must(first.run("node", "drain"))
-
-    with idle[0] as library, idle[1] as other:
-        assert read_frame(library.socket)[:2] == (TOPOLOGY + 1, 3)
-        assert exchange(other.socket, frame(PING))[0] == PONG
-
-    with Client(empty, 6, tokens["press"]) as current, Client(empty, 5, tokens["press"]) as old:
-        wait_until(lambda: current.topology() in ((11, 10), (11, 11)), current.topology)
-        wait_until(lambda: old.topology() in ((9, 1), (9, 2), (9, 3)), old.topology)
-        assert current.write(entries["plant"]) == NOT_LEADER
-        wait_until(lambda: old.write(entries["plant"]) == 0, "the write is not forwarded")
-        assert old.write(entries["other"]) == DENIED
-    with Client(empty, 5, tokens["slow"]) as slow:
-        wait_until(lambda: slow.write(entries["plant"]) == 0, "the write is not forwarded")
-        assert slow.write(entries["plant"]) == BUSY
+    wait_until(lambda: send_entry(empty, tokens["press"], WRITE_VIA, entries["plant"]) == 0, "nothing is forwarded")
+    assert send_entry(empty, tokens["press"], WRITE, entries["plant"]) == NOT_LEADER
+    assert send_entry(empty, tokens["press"], WRITE_VIA, entries["other"]) == DENIED
+    wait_until(lambda: send_entry(empty, tokens["slow"], WRITE_VIA, entries["plant"]) == 0, "nothing is forwarded")
+    assert send_entry(empty, tokens["slow"], WRITE_VIA, entries["plant"]) == BUSY
 
 
 @pytest.mark.extra

@@ -291,7 +291,7 @@ def test_a_client_with_a_tag_may_only_run_an_uplink(site):
         assert not any(operation(site, "ship")), name
     assert not site.get("ship", "/query?db=plant&q=SHOW+DATABASES")
     with connect(site.node.native, site.context("nobody")) as secure:
-        exchange(secure, hello(b"test level 6"))
+        exchange(secure, hello())
         exchange(secure, frame(AUTH, 0, site.tokens["ship"].encode()))
         # Whatever is added later is denied too, until it checks the tag.
         kinds = [kind for kind in range(128) if kind not in (1, 17, AUTH, ROWS)] + [ROWS]  # It ends the connection.
@@ -428,7 +428,7 @@ def test_only_admins_and_readers_of_a_database_see_its_error_texts(site):
     def mark(op, **options):
         leader = site.cluster.nodes[site.node.status()["shards"][0]["leader"] - 1]
         with connect(leader.native, site.context("admin.crt")) as secure:
-            exchange(secure, hello(b"test level 6"))
+            exchange(secure, hello())
             kind, payload = exchange(secure, mark_frame(0, op, database="orders", **options))
         assert kind != ERROR or payload[0] in PASSING, payload
         return kind != ERROR

@@ -160,7 +160,7 @@ def test_a_retry_after_a_lost_response_changes_nothing(node):
     with socket.socket(socket.AF_UNIX) as connection:
         connection.settimeout(TIMEOUT)
         connection.connect(str(node.dir / "admin.sock"))
-        frames.exchange(connection, frames.hello(b"test level 8"))
+        frames.exchange(connection, frames.hello())
 
         def send():
             kind, payload = frames.exchange(connection, frames.frame(CONFIG, 1, request))

@@ -45,7 +45,7 @@ class Client:
     def send(self, kind, payload):
         """The text of the error with which the node responds to a frame, or None."""
         with socket.create_connection(("127.0.0.1", self.node.native), timeout=60) as connection:
-            frames.exchange(connection, frames.hello(b"test level 11"))
+            frames.exchange(connection, frames.hello())
             frames.exchange(connection, frames.frame(frames.AUTH, 1, self.token.encode()))
             connection.sendall(frames.frame(kind, 2, payload))
             while (response := frames.read_frame(connection))[1] != 2:

@@ -178,7 +178,7 @@ def renew(node, token, *leases):
         bytes([RENEW | SCOPED * bool(database)]) + string(name) + b"".join(b"\0" + string(it) for it in database)
         for name, *database in leases)
     with socket.create_connection(("127.0.0.1", node.native), TIMEOUT) as connection:
-        exchange(connection, hello(b"test level 7"))
+        exchange(connection, hello())
         assert exchange(connection, frame(AUTH, 1, token.encode()))[0] != ERROR
         kind, response = exchange(connection, frame(LEASE, 2, payload))
     return list(response[10:]) if kind == LEASE_OK else None

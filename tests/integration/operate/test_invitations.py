@@ -58,7 +58,7 @@ def send_join(node, secret, kind=CLIENT, level=13, source="127.0.0.1", tls=True)
         payload += string("127.0.0.9") + struct.pack("<HHH", 1, 2, 3) + string("") + secrets.token_bytes(32)
     with socket.create_connection(("127.0.0.1", node.native), TIMEOUT, (source, 0)) as plain:
         with unverified().wrap_socket(plain) if tls else plain as connection:
-            exchange(connection, hello(b"test level 8"))
+            exchange(connection, hello())
             kind, response = exchange(connection, frame(JOIN, 1, payload))
     assert kind in (ERROR, JOIN_OK)
     return response.decode(errors="replace") if kind == ERROR else None
@@ -343,7 +343,7 @@ def test_a_full_list_forgets_its_oldest_tombstone_and_no_open_invitation(make_cl
         with socket.socket(socket.AF_UNIX) as connection:
             connection.settimeout(TIMEOUT)
             connection.connect(str(node.dir / "admin.sock"))
-            exchange(connection, hello(b"test level 8"))
+            exchange(connection, hello())
             for number in range(count):
                 record = (bytes([1, CLIENT]) + secrets.token_bytes(32) + struct.pack("<qBQ", HOUR * 10**9, 1, 0)
                           + string("me") + bytes([1, 0, flags]) + bytes(11))

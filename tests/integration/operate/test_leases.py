@@ -19,7 +19,7 @@ def request(node, *names):
     """The type and payload of the response to a renewal."""
     payload = struct.pack("<QQH", 7, 1, len(names)) + b"".join(bytes([2, len(name)]) + name for name in names)
     with socket.create_connection(("127.0.0.1", node.native), TIMEOUT) as connection:
-        exchange(connection, hello(b"test level 6"))
+        exchange(connection, hello())
         return exchange(connection, frame(LEASE, 1, payload))
 
 

@@ -63,7 +63,6 @@ def test_a_loss_stays_until_it_is_acknowledged_and_a_known_problem_does_not_fail
     assert (again["id"], again["count"]) == (loss["id"], 1)
 
 
-# Nodes before 0.9.0 keep no list, so their problems are derived from their status, and named by their kind.
 def test_nodes_of_the_previous_release_have_their_problems_listed(make_cluster, tmp_path):
     path = tmp_path / "rules.yml"
     path.write_text("groups: [{name: a, rules: [{alert: A, expr: vector(1)}]}]")

@@ -50,7 +50,7 @@ class Center:
         def attempt():
             with socket.create_connection(("127.0.0.1", (node or self.node).native), TIMEOUT) as connection:
                 # 108 is UPLINK, so that the node forwards.
-                for request in hello(b"test level 6"), login, frame(108), frame(kind, 0, payload):
+                for request in hello(), login, frame(108), frame(kind, 0, payload):
                     response, body = exchange(connection, request)
                     if response == ERROR and body[0] in PASSING:
                         return None

@@ -10,12 +10,6 @@ from harness import ROOT, TIMEOUT, frames, must, wait_until
 
 # For messages that a small node does not provoke: the phrase, its source, and who matches it.
 SOURCES = [
-    ("would exceed", "node/cluster/meta/meta.c", "HTTP uplinks before 0.9.0"),
-    ("has reached", "node/cluster/meta/meta_database.c", "HTTP uplinks before 0.9.0"),
-    ("has reached", "client/common/meta/schema_map.c", "HTTP uplinks before 0.9.0"),
-    ("their quota", "node/worker/names_quota.c", "HTTP uplinks before 0.9.0"),
-    ("belongs to client", "storage/snapshot/marks.c", "the export to Parquet before 0.9.0"),
-    ("port requires TLS", "client/common/net/conn_tls.c", "the PostgreSQL extension before 0.9.0"),
     ("no birth has given its ", "client/common/payload/payload_sparkplug.h", "the readers of kept messages"),
     ("unable to find time zone ", "node/query/influxql/plan/influxql_plan.c", "browsers with the web UI"),
 ]
