@@ -11,7 +11,7 @@ import time
 import pytest
 
 from harness import Load, must, total, wait_until
-from harness.frames import ERROR, HELLO, ROW, ROW_OK, ROWS, USE, frame
+from harness.frames import ERROR, HELLO, ROW_OK, USE, frame
 from harness.managed import ManagedSite, wait_serving
 from harness.programs import SURPLUS
 
@@ -247,17 +247,9 @@ def refused(number, retry_ms):
     return frame(ERROR, number, struct.pack("<IQIqB", 8, 0, retry_ms, 0, len(NAME)) + NAME.encode() + bytes(4))
 
 
-def hello_ok(level):
-    agent = f"millrace level {level}".encode()
-    return struct.pack("<IQQIIB", 1, 1, 1, 1, 1 << 20, len(agent)) + agent
-
-
-def against(first_response, *flags, code=0, levels=()):
-    """Three rows are written, and all but the first are stored. The summary, and the frames that came.
-
-    The server reports one of the feature levels on each connection, and nothing once they are used up.
-    """
-    lines, hellos = [], map(hello_ok, levels)
+def against(first_response, *flags, code=0):
+    """Three rows are written, and all but the first are stored. The summary, and the frames that came."""
+    lines = []
 
     def serve():
         while True:  # Until the listener is shut down.
@@ -266,7 +258,7 @@ def against(first_response, *flags, code=0, levels=()):
                     size, kind, _, number = struct.unpack("<IHHQ", head[8:])
                     payload = stream.read(size)
                     if kind in (HELLO, USE):
-                        client.sendall(frame(kind + 1, number, next(hellos, b"") if kind == HELLO else b""))
+                        client.sendall(frame(kind + 1, number))
                         continue
                     lines.append((kind, payload))
                     if (response := (first_response if len(lines) == 1 else stored)(number)) is None:
@@ -312,14 +304,6 @@ def test_the_longest_wait_includes_a_row_that_failed():
 
     result = against(refuse_late, "--series", "1", code=1)[0]
     assert result["messages"]["acknowledged"] == 0 and result["latency_us"]["max"] >= 200_000
-
-
-@pytest.mark.parametrize("levels, kinds", [((11, 12), [ROW, ROWS, ROWS, ROWS]), ((12, 11), [ROWS, ROW, ROW, ROW])],
-                         ids=["upgrade", "rollback"])
-def test_each_connection_sends_the_frames_that_its_node_supports(levels, kinds):
-    result, frames = against(lambda n: None, levels=levels)
-    assert [kind for kind, _ in frames] == kinds and result["messages"]["acknowledged"] == 3
-    assert result["frames"] == {"binary_rows": kinds.count(ROWS), "text_rows": kinds.count(ROW)}
 
 
 def test_text_stays_text_and_the_token_stays_here(tmp_path):

@@ -104,12 +104,13 @@ def test_a_long_result_is_complete_and_a_reader_may_leave(site):
 
 def test_statements_change_nothing_unless_the_frame_allows_it(site):
     error, influxql, part, more = 3, 64, 65, 66
+    rest = b"\1\0" + bytes(24)  # The language, no parameters, and PromQL's times.
     with socket.create_connection(("127.0.0.1", site.nodes[0].native), timeout=TIMEOUT) as connection:
         exchange(connection, hello())
         assert exchange(connection, frame(more))[0] == error
         assert exchange(connection, frame(influxql, 0, b"\x09"))[0] == error
-        assert exchange(connection, frame(influxql, 0, b"\0\0\0\x13DROP DATABASE plant")) == (part, b"\3")
-        kind, items = exchange(connection, frame(influxql, 0, b"\0\0\0\x0eSHOW DATABASES"))
+        assert exchange(connection, frame(influxql, 0, b"\0\0\0\x13DROP DATABASE plant" + rest)) == (part, b"\3")
+        kind, items = exchange(connection, frame(influxql, 0, b"\0\0\0\x0eSHOW DATABASES" + rest))
         assert kind == part and items.startswith(b"\1\x10\x09databases\x12\4name") and b"\5\5plant" in items
 
 
