@@ -92,9 +92,9 @@ def test_a_truncated_result_is_fetched_again(db, far, proxy):
 
 
 def test_text_that_is_not_utf8_arrives_and_json_is_no_result(site, address, far, proxy):
-    lines = b't,k=\xe4 v=1,s="a" 1\nt,k=a s="\xf6" 2'
+    lines = b't,k=\xe4 v=1,s="a" 1\nt,k=a s="\xc3\xbc\xf6" 2'
     assert site.nodes[0].post(f"/write?encoding=bytes&db={address.rpartition('/')[2]}", lines)[0] == 204
-    assert list(far.query("SELECT s FROM t GROUP BY k")) == [(2, "a", "ö"), (1, "ä", "a")]
+    assert list(far.query("SELECT s FROM t GROUP BY k")) == [(2, "a", "üö"), (1, "ä", "a")]
     assert list(far.promql("t_v", 1, precision="s")) == [(10**9, "t_v", "ä", 1)]
     proxy.hides_accept = True
     with pytest.raises(millrace.UnavailableError, match="pass on the headers Accept"):
