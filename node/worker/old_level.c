@@ -6,6 +6,9 @@
 
 static const char *remedy(const struct old_level *old)
 {
+    if (atomic_load(&old->has_risen))
+        return "this node has not saved the new level yet; if that lasts, check its log and its "
+               "disk";
     if (atomic_load(&old->has_name_conflict))
         return "the audit trail needs the name of the database " AUDIT_KEY_STORAGE
                "; save its rows with millrace export, and then run millrace db "

@@ -27,7 +27,8 @@ struct old_level {
     atomic_bool is_refused;
     /* Users have a database with the name of the audit trail (gate_audit.h). */
     atomic_bool has_name_conflict;
-    uint64_t request_ms; /* When the leader may be sent the next request to finalize. */
+    atomic_bool has_risen; /* This node has applied the new level, and only has to save it. */
+    uint64_t request_ms;   /* When the leader may be sent the next request to finalize. */
 };
 
 /** ERR_UNAVAILABLE, with the remedy: this node has not saved LEVEL_OLDEST yet. */

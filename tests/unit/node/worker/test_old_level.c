@@ -20,6 +20,8 @@ Test(old_level, the_refusal_names_what_is_in_the_way_and_ends_with_the_saved_lev
     expect_remedy("start all nodes");
     node.old_level.has_name_conflict = true;
     expect_remedy("millrace db drop _millrace_audit");
+    node.old_level.has_risen = true;
+    expect_remedy("has not saved the new level");
     node.level = LEVEL_OLDEST;
     cr_assert_eq(old_level_check(&node), ERR_OK);
 }
