@@ -37,6 +37,7 @@ static enum err load_saved(const struct disk *disk, const char *dir, struct cli_
     if (err != ERR_OK)
         return err;
     *state = (struct cli_state){.level = saved.level,
+                                .has_databases = saved.map.database_count > 0,
                                 .access = saved.access,
                                 .documents = saved.documents,
                                 .saved = saved.applied};
@@ -92,6 +93,10 @@ enum err cli_state_apply(struct cli_state *state, enum entry_kind kind, struct s
     struct reader reader = reader_on(body.data, body.size);
     uint32_t level = kind == ENTRY_LEVEL ? reader_u32(&reader) : 0;
 
+    state->has_databases |= kind == ENTRY_SCHEMA || kind == ENTRY_DATABASE;
+    if (state->has_databases && state->level < LEVEL_FORGETTING && level >= LEVEL_FORGETTING &&
+        meta_add_old_ids(&state->documents) == ERR_NO_MEMORY)
+        return ERR_NO_MEMORY;
     state->level = level > state->level ? level : state->level;
     state->access.keeps_revoked = state->level >= LEVEL_REVOKED;
     if (kind == ENTRY_ACCESS)
@@ -126,7 +131,8 @@ static enum err take_entry(struct tail *tail, const struct log_record *record)
     if (record->index <= tail->state->saved || record->payload == NULL ||
         entry_check(record->payload->bytes, record->payload->size, &header) != ERR_OK ||
         (header.kind != ENTRY_ACCESS && header.kind != ENTRY_DOCUMENTS &&
-         header.kind != ENTRY_LEVEL))
+         header.kind != ENTRY_LEVEL && header.kind != ENTRY_SCHEMA &&
+         header.kind != ENTRY_DATABASE))
         return ERR_OK;
     if (!ARRAY_GROW(tail->entries, tail->capacity, tail->count, 64))
         return err_set(ERR_NO_MEMORY, "the entries of the meta group");

@@ -5,7 +5,7 @@
  *
  * That is the state which a node reaches if it commits its whole log. Nothing here changes a file.
  *
- * Memory   The state, and the entries about clients and documents that meta.mrc does not cover.
+ * Memory   The state, and the entries that affect it and that meta.mrc does not cover.
  * Thread   One for each state.
  */
 #ifndef CLIENT_CLI_OFFLINE_CLI_STATE_H
@@ -18,6 +18,7 @@
 /** A zeroed struct is empty and valid. */
 struct cli_state {
     uint32_t level;
+    bool has_databases; /* Dropped ones count. */
     struct access access;
     struct documents documents;
     uint64_t saved;          /* The last entry that meta.mrc covers. */

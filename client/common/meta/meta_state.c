@@ -19,6 +19,15 @@ void meta_state_fini(struct meta_state *state)
     documents_fini(&state->documents);
 }
 
+enum err meta_add_old_ids(struct documents *documents)
+{
+    struct document_edit edit = {.name = slice_from_text(DOCUMENT_SITE "old-ids"), .body = {"", 0}};
+    struct documents_change change = {
+        .base = documents->version, .client = {"", 0}, .edits = &edit, .count = 1};
+
+    return documents_apply(documents, &change);
+}
+
 /* ---- Encoding ------------------------------------------------------------------------------ */
 
 static uint32_t version_of(uint32_t level)

@@ -32,6 +32,11 @@ struct meta_state {
 };
 void meta_state_fini(struct meta_state *state);
 
+/** Create the document site/old-ids, as the entry does that raises a site with databases to
+ * LEVEL_FORGETTING or beyond. Nothing reads it, but it advances the version that later changes
+ * name as their base. The errors of documents_apply(). */
+MUST_CHECK enum err meta_add_old_ids(struct documents *documents);
+
 /** Encode a state into an empty buffer. */
 void meta_encode(const struct meta_state *state, struct bytes *out);
 /** The same in two steps, so that another thread can encode the clients, which may be many. The

@@ -212,6 +212,7 @@ def test_a_backup_is_exported_and_restored(tmp_path, version):
 
         # The client "stolen" was dropped after the backup. With --nodes, the data directories beside it tell that.
         check_node(node, expected | {"values": values}, ["meter"] if options else ["meter", "stolen"])
+        assert "the meta group skipped entry" not in node.log.read_text()
         if node.context:  # A managed site also remembers its token.
             enrolled = f"name,token\nstolen,{expected['tokens']['stolen']}\n"
             result = node.run("role", "enroll", "-", "writer", data=enrolled)
