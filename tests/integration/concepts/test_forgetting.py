@@ -56,14 +56,14 @@ class Ledger:
 
 
 @contextlib.contextmanager
-def library(programs, cluster, error=None):
-    """One process with the library of a release, which must see no error but this. Yields a function for lines."""
+def library(programs, cluster):
+    """One process with the library of a release, which must see no error. Yields a function for lines."""
     with spawn(programs / "millrace", "write", "-", "--db", "plant", "--node", cluster.natives(), text=True,
                stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.STDOUT) as process:
         try:
             yield lambda lines: print(*lines, sep="\n", file=process.stdin, flush=True)
             output = process.communicate()[0]
-            assert process.returncode == 0 if error is None else process.returncode != 0 and error in output, output
+            assert process.returncode == 0, output
         finally:
             process.kill()
 
@@ -78,14 +78,14 @@ def post(node, lines):
     wait_until(is_stored, node.tail)
 
 
-def wait_series(cluster, live, retired=0):
-    """Wait until the catalogs of each node have so many series with rows, and so many without."""
+def wait_series(cluster, live):
+    """Wait until the catalogs of each node have so many series with rows, and none without."""
     def found():
         return list(zip(total(cluster, "series"), total(cluster, "retired_series")))
 
     cluster.wait_equal()  # An earlier status could lack the series altogether.
     audit = 2 * len(cluster.nodes)  # The audit trail may have so many.
-    wait_until(lambda: all(without == retired and 0 <= series - retired - live <= audit for series, without in found()),
+    wait_until(lambda: all(without == 0 and 0 <= series - live <= audit for series, without in found()),
                found, TIMEOUT + 60, COMMAND_PAUSE)
 
 

@@ -8,7 +8,6 @@ import threading
 import urllib.parse
 
 import pytest
-from harness import releases
 from harness.influxql import results, write
 from harness.waiting import TIMEOUT, past_elections, wait_until
 
@@ -123,17 +122,6 @@ def test_a_statement_restarts_if_its_snapshot_is_lost(make_cluster, path, parame
     status, body = node.post(f"{path}?db=again&{urllib.parse.urlencode(parameters)}", b"")
     assert status == 200 and expected in body, body
     assert node.metric("millrace_snapshot_lost_total") == 1
-
-
-@pytest.mark.long
-@pytest.mark.default_election_timeout
-def test_every_node_serves_statements_beside_one_of_the_previous_release(make_cluster):
-    site = make_cluster(shards=3)
-    site.nodes[0].bin = releases.programs(releases.PREVIOUS)
-    site.start().wait_preferred_leaders()
-    write(site.nodes[1].http, "mixed", [f"m,id={i} v=10i,w=1i 1" for i in range(SERIES)])
-    for node in site.nodes:
-        assert rows_of(node, "mixed", "SELECT sum(v) / count(v) + median(w) FROM m")[0][1] == 11
 
 
 # ---- Statements that are paused by a slow client ----

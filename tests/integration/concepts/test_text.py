@@ -1,4 +1,4 @@
-"""Names and text: NULs, encodings, backslashes and long lines in each protocol, and what the first release stored."""
+"""Names and text: NULs, encodings, backslashes and long lines in each protocol."""
 import base64
 import gzip
 import json

@@ -69,7 +69,7 @@ def test_a_site_is_upgraded_node_by_node_before_or_after_its_center(make_cluster
             writer.wait_more()
             follow()
         end.cluster.bin = BIN
-        if end is site:  # The old gateway has run beside the new nodes, and the new one starts before the level rises.
+        if end is site:  # The old gateway has run beside the new nodes, and the new one takes over.
             gateways.close()
             gateways.enter_context(site.gateway(2))
             writer.wait_more()

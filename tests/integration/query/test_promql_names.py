@@ -7,7 +7,7 @@ import urllib.parse
 
 import pytest
 
-from harness import BIN, prometheus_wire as wire, releases, wait_until
+from harness import prometheus_wire as wire, wait_until
 from harness.rules import active, api
 
 pytestmark = pytest.mark.default_election_timeout
@@ -146,17 +146,3 @@ def test_health_checks_and_a_database_in_the_body(node):
         response = wire.send(node.http, f"/api/v1/{path}", body + b"&query=1", form)
         assert response.status == status
         assert status == 200 or "put it in the URL" in json.loads(response.body)["error"]
-
-
-def test_shards_of_the_previous_release_group_by_own_names(make_cluster):
-    site = make_cluster(shards=3, workers=1, programs=releases.programs(releases.PREVIOUS)).start()
-    new = site.nodes[0]
-    write(new, "plant", [f"net-io,if.name=e{i % 2},host-name=h,id={i} rx=1" for i in range(30)])
-    new.stop()
-    new.bin = BIN
-    new.start()
-    site.wait_ready()
-    assert results(new, 'sum by ("if.name") (net_io_rx)') == [({"if.name": "e0"}, "15"), ({"if.name": "e1"}, "15")]
-    assert results(new, 'sum without ("if.name", id) (net_io_rx)') == [({"host_name": "h"}, "30")]
-    assert results(new, 'sum without ("if.name", id) ({"net-io_rx"})') == [({"host-name": "h"}, "30")]
-    assert new.metric("millrace_promql_raw_loads_total") == 0
