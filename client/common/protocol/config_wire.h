@@ -28,8 +28,8 @@
 #include "client/common/protocol/documents.h"
 
 #define CONFIG_WEBHOOKS "webhooks/"
-/* What the uplink NAME has learned of its center is in the document site/center-NAME. The listing
- * of CONFIG_UPLINKS has those only if the request has this prefix. */
+/* What the uplink NAME has learned of its center is in the document site/center-NAME. A node of
+ * 0.14.0 lists those for CONFIG_UPLINKS only if the request has this prefix. */
 #define CONFIG_CENTERS DOCUMENT_SITE "center-"
 /* The files of the gateway with the client NAME are in the document site/files-NAME. */
 #define CONFIG_FILES DOCUMENT_SITE "files-"

@@ -56,8 +56,8 @@ void fleet_wire_put_report(const struct fleet_report *report, struct bytes *out)
 /** Decode a report, and check its summary. ERR_INVALID. */
 MUST_CHECK enum err fleet_wire_get_report(struct slice bytes, struct fleet_report *ret);
 
-/* These numbers are sent. */
-enum fleet_reporting { FLEET_TOO_OLD = 0, FLEET_NOT_YET = 1, FLEET_REPORTED = 2 };
+/* These numbers are sent. A node of 0.14.0 may also send 0, for a gateway that never reports. */
+enum fleet_reporting { FLEET_NOT_YET = 1, FLEET_REPORTED = 2 };
 
 /** A connection of an uplink that is alive. */
 struct fleet_contact {

@@ -41,9 +41,9 @@ void statement_put(const struct statement *statement, struct bytes *out)
     bytes_put_u64(out, (uint64_t)statement->start_ns);
     bytes_put_u64(out, (uint64_t)statement->end_ns);
     bytes_put_u64(out, (uint64_t)statement->step_ns);
-    if (statement->lookback_ms != 0 || statement->streams)
+    if (statement->lookback_ms != 0 || statement->language == STATEMENT_INFLUXQL)
         bytes_put_u64(out, statement->lookback_ms);
-    if (statement->streams)
+    if (statement->language == STATEMENT_INFLUXQL)
         bytes_put_slice(out, statement->place);
 }
 
@@ -61,12 +61,11 @@ enum err statement_get(const void *bytes, size_t size, struct statement *ret_sta
     got.step_ns = (int64_t)reader_u64(&reader);
     if (reader_left(&reader) > 0) {
         got.lookback_ms = reader_u64(&reader);
-        got.streams = reader_left(&reader) > 0;
-        reader.bad |= (got.lookback_ms == 0 && !got.streams) || got.lookback_ms > INT64_MAX;
+        reader.bad |= got.lookback_ms == 0 && got.language != STATEMENT_INFLUXQL;
     }
-    if (got.streams)
+    if (got.language == STATEMENT_INFLUXQL)
         got.place = get_text(&reader);
-    reader.bad |= got.streams && got.language != STATEMENT_INFLUXQL;
+    reader.bad |= got.lookback_ms > INT64_MAX;
     reader.bad |= got.language != STATEMENT_INFLUXQL && got.language != STATEMENT_PROMQL;
     if (!reader_done(&reader) || consistency > QUERY_ANY || may_change > 1 ||
         database.size > NAME_SIZE_MAX || memchr(database.data, '\0', database.size) ||

@@ -40,8 +40,7 @@ struct statement {
     struct slice params;               /* InfluxQL: JSON, or empty. */
     int64_t start_ns, end_ns, step_ns; /* PromQL. A step of 0 is an instant query. */
     uint64_t lookback_ms;              /* PromQL. 0: the node's. */
-    bool streams;                      /* The response may have blocks and places. */
-    struct slice place;                /* With `streams`: where to resume, or empty. */
+    struct slice place;                /* InfluxQL: where to resume, or empty. */
 };
 
 enum statement_flags {

@@ -75,8 +75,8 @@ static enum err read_encoding(const struct http_conn *conn, struct ingest_option
 {
     char value[HTTP_URL_MAX + 1];
 
-    /* This is an encoding because older nodes reject those that they do not know. They would
-     * ignore a new parameter, and store the escapes. */
+    /* This is an encoding because a node rejects those that it does not know. It would ignore an
+     * unknown parameter, and store the escapes. */
     options->extended = conn->write.dialect == HTTP_V3 && http_parameter(conn, "encoding", value) &&
                         strcmp(value, "extended") == 0;
     if (options->extended) {

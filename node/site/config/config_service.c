@@ -106,8 +106,7 @@ static enum err put_response(struct config_service *service, const struct servic
         bytes_put_u8(out, worker_now_ms() < service->gateway_until_ms);
         return ERR_OK;
     }
-    err = config_uplinks_list(service->node, all, call->client,
-                              slice_is(read->prefix, CONFIG_CENTERS), out);
+    err = config_uplinks_list(service->node, all, call->client, out);
     if (err == ERR_OK)
         service->gateway_until_ms = worker_now_ms() + CONFIG_GATEWAY_SEEN_MS;
     return err;

@@ -56,7 +56,7 @@ static void add_all(const struct document *first, uint32_t count, struct documen
 }
 
 enum err config_uplinks_list(const struct node *node, const struct documents *all,
-                             struct slice client, bool with_centers, struct bytes *out)
+                             struct slice client, struct bytes *out)
 {
     struct config_listing listing = {.documents.version = all->version};
     struct documents *some = &listing.documents;
@@ -72,7 +72,7 @@ enum err config_uplinks_list(const struct node *node, const struct documents *al
     if (some->items == NULL)
         return err_set(ERR_NO_MEMORY, "a list of the site's uplinks");
     err = add_secrets(node, all, some);
-    add_all(centers, with_centers ? center_count : 0, some);
+    add_all(centers, center_count, some);
     add_all(uplinks, count, some);
     bytes_clear(out);
     if (err == ERR_OK)

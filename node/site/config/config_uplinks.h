@@ -14,10 +14,9 @@
 
 struct node;
 
-/** Replace `out` with a listing (config_wire.h) of the uplinks, and of their tokens in clear text.
- * A token that cannot be decrypted is omitted. Older gateways would restart their uplinks whenever
- * a document of config_centers.h changes, so they do not get those. ERR_DENIED, ERR_NO_MEMORY. */
+/** Replace `out` with a listing (config_wire.h) of the uplinks, their centers, and their tokens in
+ * clear text. A token that cannot be decrypted is omitted. ERR_DENIED, ERR_NO_MEMORY. */
 MUST_CHECK enum err config_uplinks_list(const struct node *node, const struct documents *all,
-                                        struct slice client, bool with_centers, struct bytes *out);
+                                        struct slice client, struct bytes *out);
 
 #endif

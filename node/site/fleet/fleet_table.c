@@ -286,14 +286,10 @@ void fleet_table_note(struct fleet_table *table, const struct fleet_contact *con
         return;
     hear(site, now_ms, time_s - contact->quiet_s);
     site->connected_until_ms = now_ms + FLEET_TABLE_CONNECTED_MS;
-    if (contact->reporting == FLEET_TOO_OLD || site->version_size == 0)
+    if (site->version_size == 0)
         set_version(site, contact->release);
-    if (contact->reporting == FLEET_TOO_OLD) {
-        site->has_lag = false;
-        bytes_fini(&site->summary);
-    } else if (contact->reporting == FLEET_REPORTED) {
+    if (contact->reporting == FLEET_REPORTED)
         take_report(site, &contact->report);
-    }
 }
 
 /* ---- Silence ------------------------------------------------------------------------------- */

@@ -156,7 +156,7 @@ Test(cursor, it_resumes_at_any_node_if_the_last_part_had_a_place)
                                         {.err = ERR_UNAVAILABLE}};
 
     cr_assert_eq(start(parts), MILLRACE_OK);
-    cr_assert(sent[0].statement.streams && sent[0].statement.place.size == 0);
+    cr_assert_eq(sent[0].statement.place.size, 0);
     for (uint64_t value = 1; value <= 3; value++)
         cr_assert_eq(next_value(), value);
     cr_assert(sent[2].call.server == 0 && sent[2].statement.place.size == 1);

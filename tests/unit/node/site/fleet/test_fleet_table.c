@@ -100,7 +100,7 @@ Test(fleet_table, the_record_of_the_largest_fleet_fits_a_document)
     cr_assert_eq(table.count, REGISTRY_SOURCES_MAX);
 }
 
-Test(fleet_table, a_replaced_connection_reports_nothing_and_an_older_gateway_ends_the_report)
+Test(fleet_table, a_replaced_connection_reports_nothing_and_a_new_one_keeps_the_report)
 {
     struct bytes summary = {0};
 
@@ -114,8 +114,6 @@ Test(fleet_table, a_replaced_connection_reports_nothing_and_an_older_gateway_end
     cr_assert(table.count == 2 && !table.sites[1].has_lag && table.sites[1].summary.size == 0);
     note(1, FLEET_NOT_YET, (struct slice){0});
     cr_assert(table.sites[0].summary.size == summary.size && table.sites[0].version[3] == '1');
-    note(1, FLEET_TOO_OLD, (struct slice){0});
-    cr_assert(table.sites[0].summary.size == 0 && table.sites[0].version[3] == '0');
     bytes_fini(&summary);
 }
 
