@@ -54,12 +54,12 @@ static void note_recovery(struct status_facts *facts, const struct recovery_site
              may_retire ? ", if they will not be replaced)" : "");
 }
 
-static void note_own(struct status_facts *facts, const struct restart_history_view *own,
-                     const struct recovery_site *site)
+static void note_own(const struct node *node, struct status_facts *facts,
+                     const struct restart_history_view *own, const struct recovery_site *site)
 {
     uint32_t voters = facts->history.voters, count = facts->history.nodes.count;
-    /* A recovery gives up data, and is no cure for a node that its peers cannot find. */
-    bool is_stuck = site->stuck && !facts->address.is_at_fault;
+    /* A recovery gives up data, and is no cure for a node that its peers cannot find, or refuse. */
+    bool is_stuck = site->stuck && !facts->address.is_at_fault && trust_refused(node, true) == 0;
 
     if (own->standing == RESTART_STALE)
         note(facts, "keeps its data, and begins again when all others are up and serve");
@@ -122,7 +122,7 @@ void status_history_gather(struct node *node, struct status_facts *facts)
     history->state = names[own.standing];
     history->whole_s = own.current_s;
     history->is_stuck = site.stuck;
-    note_own(facts, &own, &site);
+    note_own(node, facts, &own, &site);
     if (facts->site != NULL)
         note_lost_shards(facts);
 }

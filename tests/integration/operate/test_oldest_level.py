@@ -83,3 +83,15 @@ def test_no_link_comes_up_with_an_old_peer_in_either_direction(make_cluster):
         assert kind == ERROR and b"upgrade node 2" in payload, payload
         assert "link to node 2 is up" not in node.log.read_text()
         assert node.stop() == 0
+
+
+def test_an_old_peer_and_an_absent_one_call_for_an_upgrade_and_no_recovery(make_cluster):
+    site = make_cluster(shards=1, workers=1).start()
+    node, old, absent = site.nodes
+    assert old.stop() == 0 and absent.stop() == 0
+    wait_until(lambda: "millrace node recover" in str(node.status()["history"]["notes"]), node.tail)
+    with old_node(old.peer, old.number):
+        wait_until(lambda: "runs a release before 0.14.0, and must be upgraded" in node.get("/ready")[1], node.tail)
+        history = node.status()["history"]
+        assert history["stuck"] and not history["notes"], history
+        assert node.stop() == 0
