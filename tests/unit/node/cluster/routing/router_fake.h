@@ -29,6 +29,7 @@ static struct replica replicas[SHARDS + 1] = {{.worker = &worker, .ops = &ops},
                                               {.worker = &worker, .ops = &ops}};
 static struct replica *groups[SHARDS + 1] = {&replicas[0], &replicas[1], &replicas[2]};
 static struct node node = {.server = HERE,
+                           .level = LEVEL,
                            .shards = SHARDS,
                            .groups = SHARDS + 1,
                            .worker_count = 1,

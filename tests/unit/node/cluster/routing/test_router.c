@@ -112,6 +112,14 @@ Test(router, sends_to_the_leader_and_keeps_what_is_led_here)
     close_router();
 }
 
+Test(router, no_write_is_forwarded_below_the_oldest_level)
+{
+    open_router();
+    atomic_store(&node.level, LEVEL_OLDEST - 1);
+    ask_write(0);
+    cr_assert(done_count == 1 && last.code == ERR_UNAVAILABLE && frame_type != FRAME_WRITE);
+    close_router();
+}
 static void piece_done(struct route *route)
 {
     done_count++;
