@@ -10,12 +10,11 @@ static const char *remedy(const struct old_level *old)
         return "this node has not saved the new level yet; if that lasts, check its log and its "
                "disk";
     if (atomic_load(&old->has_name_conflict))
-        return "the audit trail needs the name of the database " AUDIT_KEY_STORAGE
-               "; save its rows with millrace export, and then run millrace db "
-               "drop " AUDIT_KEY_STORAGE;
+        return "export and drop the database " AUDIT_KEY_STORAGE
+               ", whose name the audit trail needs";
     if (atomic_load(&old->is_refused))
-        return "a node of release 0.14.0 leads, and waits for all others; start all nodes, or "
-               "upgrade them";
+        return "a node of release 0.14.0 leads, and waits for all others; start or upgrade "
+               "those that millrace status lists";
     return "it rises as soon as a majority of its nodes runs this release";
 }
 

@@ -22,9 +22,12 @@
 
 #include "storage/scan/scan.h"
 
-/** Errors  ERR_CORRUPT, ERR_NO_MEMORY, ERR_CANCELED, ERR_TIMEOUT; those of `batch` */
+/**
+ * with_audit  also list the databases that have the storage name of the audit trail
+ * Errors      ERR_CORRUPT, ERR_NO_MEMORY, ERR_CANCELED, ERR_TIMEOUT; those of `batch`
+ */
 MUST_CHECK enum err scan_databases(const struct snapshot *snapshot,
-                                   const struct scan_limits *limits, scan_batch_cb batch,
-                                   void *arg);
+                                   const struct scan_limits *limits, bool with_audit,
+                                   scan_batch_cb batch, void *arg);
 
 #endif

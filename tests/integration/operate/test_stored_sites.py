@@ -259,13 +259,15 @@ def test_a_database_with_the_name_of_the_audit_trail_is_exported_and_dropped_bef
     with StoredSite(tmp_path, "0.8.1-audit-name") as site:
         for node in site.nodes:
             node.boot()
-        wait_until(lambda: any(f"db drop {name}" in node.get("/ready")[1] for node in site.nodes), node.tail)
+        wait_until(lambda: any(f"drop the database {name}" in node.get("/ready")[1] for node in site.nodes), node.tail)
         follower = wait_until(lambda: next((node for node in site.nodes
                                             if node.status()["meta_leader"] not in (0, node.number)), None), node.tail)
         assert not any(node.readiness() for node in site.nodes)
         refused = follower.run("write", "-", "--db", name, "--timeout", "1s", data="events action=9 9")
         assert refused.returncode != 0, refused
         assert values_of(admin(follower, "export", "--db", name)) == sorted(site.expected["values"][name])
+        listed, = (each for each in json.loads(admin(follower, "db", "list", "--json")) if each["name"] == name)
+        assert listed["rows"] > 0, listed
 
         admin(follower, "db", "drop", name, "--yes")
         site.wait_ready()

@@ -17,9 +17,9 @@ Test(old_level, the_refusal_names_what_is_in_the_way_and_ends_with_the_saved_lev
 {
     expect_remedy("a majority of its nodes");
     node.old_level.is_refused = true;
-    expect_remedy("start all nodes");
+    expect_remedy("start or upgrade");
     node.old_level.has_name_conflict = true;
-    expect_remedy("millrace db drop _millrace_audit");
+    expect_remedy("drop the database _millrace_audit");
     node.old_level.has_risen = true;
     expect_remedy("has not saved the new level");
     node.level = LEVEL_OLDEST;
