@@ -41,11 +41,12 @@ void link_book_free(struct link_book *book);
 /** The immutable cluster settings with which the node started. */
 const struct fixed_settings *link_book_fixed_settings(const struct link_book *book);
 
-/** Why a peer is refused: its immutable settings differ, or link_security.h keeps it apart from
- * this node. */
+/** Why a peer is refused: its release is too old, its immutable settings differ, or
+ * link_security.h keeps it apart from this node. */
 struct link_difference {
-    bool begun;     /* Its log is not empty: it may have rows. */
-    bool is_weaker; /* It is blank and has weaker settings, which does this node no harm. */
+    bool begun;       /* Its log is not empty: it may have rows. */
+    bool is_weaker;   /* It is blank and has weaker settings, which does this node no harm. */
+    bool is_outdated; /* Its release is below LEVEL_OLDEST. */
     char text[ERR_DETAIL_MAX]; /* The setting, both values, and what to do. */
 };
 /** Get the reason why a peer is refused. Returns false if none is known. */

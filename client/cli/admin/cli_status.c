@@ -330,6 +330,7 @@ static void print_title(const json_t *nodes, size_t away)
     char title[512];
     int64_t level = INT64_MAX, supported = INT64_MAX;
     const json_t *first = json_array_get(nodes, 0), *node;
+    bool all_are_ready = away == 0;
     size_t at;
 
     json_array_foreach(nodes, at, node)
@@ -339,13 +340,14 @@ static void print_title(const json_t *nodes, size_t away)
 
         level = its_level < level ? its_level : level;
         supported = its_supported < supported ? its_supported : supported;
+        all_are_ready &= cli_json_flag(node, "ready");
     }
     snprintf(title, sizeof title, "cluster %s, %s, level %" PRId64 "%s\n\n",
              cli_json_shown(first,
                             json_object_get(first, "site_name") != NULL ? "site_name" : "cluster"),
              plural(json_array_size(nodes) + away, "node").text, level,
-             away == 0 && supported > level ? " (to end the upgrade: millrace cluster finalize)"
-                                            : "");
+             all_are_ready && supported > level ? " (to end the upgrade: millrace cluster finalize)"
+                                                : "");
     cli_table_print_lines(title);
 }
 

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "client/common/monitoring/problem_health.h"
+#include "client/common/protocol/level.h"
 #include "node/api/status/problem_flow.h"
 
 enum {
@@ -160,6 +161,27 @@ static void add_certificates(json_t *list, const struct status_facts *facts)
 
 /* ---- Settings and limits ------------------------------------------------------------------- */
 
+static const struct status_peer_failure *failure_of(const struct status_facts *facts,
+                                                    uint64_t server)
+{
+    static const struct status_peer_failure none;
+
+    STATUS_EACH (failure, facts->peer_failures) {
+        if (failure->server == server)
+            return failure;
+    }
+    return &none;
+}
+
+static uint32_t count_outdated(const struct status_facts *facts)
+{
+    uint32_t count = 0;
+
+    STATUS_EACH (failure, facts->peer_failures)
+        count += failure->is_outdated;
+    return count;
+}
+
 static void add_settings(json_t *list, const struct status_facts *facts)
 {
     STATUS_EACH (error, facts->documents.errors) {
@@ -178,7 +200,7 @@ static void add_settings(json_t *list, const struct status_facts *facts)
         problem.is_private = true;
         (void)problem_add(list, problem, "ignores its own %s: the site stores another", path->text);
     }
-    if (facts->refused_peers > 0 && facts->is_ready)
+    if (facts->refused_peers > count_outdated(facts) && facts->is_ready)
         (void)problem_add(list,
                           about(facts, PROBLEM_SETTINGS, "settings", "refuses",
                                 "correct the settings of the node that is refused"),
@@ -409,14 +431,27 @@ static bool is_not_ready(const json_t *list, uint64_t server)
 /* A node that is still heard has either died a moment ago, or its link has just been cut. */
 static void add_unconnected(json_t *list, const struct status_facts *facts, uint64_t server)
 {
-    const char *why = "";
-    json_t *finding;
+    json_t *finding = problem_health_add_down(list, server, failure_of(facts, server)->detail);
 
-    STATUS_EACH (failure, facts->peer_failures)
-        why = failure->server == server ? failure->detail : why;
-    finding = problem_health_add_down(list, server, why);
     if (problem_health_runs(facts->survey, server))
         problem_set(finding, "grace_s", CUT_FOUND_S);
+}
+
+static void add_outdated(json_t *list, const struct status_facts *facts, uint64_t server)
+{
+    struct problem problem = critical(PROBLEM_NODE_DOWN, NULL, 0, "upgrade it");
+    char remedy[TEXT_SIZE];
+
+    problem.server = (int64_t)server;
+    if (facts->level < LEVEL_OLDEST) {
+        (void)snprintf(remedy, sizeof remedy,
+                       "upgrade it; or, unless a majority is upgraded, install the former release "
+                       "on node %" PRIu64 " again",
+                       facts->server);
+        problem.remedy = remedy;
+    }
+    (void)problem_add(list, problem,
+                      "it is refused, since it runs a release before " LEVEL_OLDEST_RELEASE);
 }
 
 static void add_nodes(json_t *list, const struct status_facts *facts)
@@ -426,7 +461,9 @@ static void add_nodes(json_t *list, const struct status_facts *facts)
 
     for (const struct survey_node *node = survey->nodes; node < survey->nodes + survey->count;
          node++) {
-        if (!node->is_up && !problem_health_is_cut_off(survey, node->server))
+        if (failure_of(facts, node->server)->is_outdated)
+            add_outdated(list, facts, node->server);
+        else if (!node->is_up && !problem_health_is_cut_off(survey, node->server))
             add_unconnected(list, facts, node->server);
         else if (node->is_up && problem_health_is_silent(survey, node->server))
             (void)problem_health_add_down(list, node->server,

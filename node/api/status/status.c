@@ -72,6 +72,8 @@ static enum err check_leader(const struct node *node, uint32_t group)
                              "group %u: this node is the leader, but is still applying its log",
                              group);
     leader = node_leader(node, group);
+    if (leader == 0 && trust_refused(node, true) > 0)
+        return err_wrap(ERR_UNAVAILABLE, "group %u has no leader", group);
     if (leader == 0)
         return err_set(ERR_UNAVAILABLE, "group %u has no leader known to this node", group);
     if (!link_watch_reaches(node, leader))
@@ -108,11 +110,8 @@ static enum err check_ready(const struct node *node)
         return err_set(ERR_UNAVAILABLE, "group %u is rejoining with the state of the other nodes",
                        group);
     for (uint32_t g = 0; g < node->groups; g++) {
-        if (check_leader(node, g) == ERR_OK)
-            continue;
-        if (node_leader(node, g) == 0 && trust_refused(node, true) > 0)
-            return err_wrap(ERR_UNAVAILABLE, "group %u has no leader", g);
-        return ERR_UNAVAILABLE;
+        if (check_leader(node, g) != ERR_OK)
+            return ERR_UNAVAILABLE;
     }
     if (founding_check_ready(node) != ERR_OK)
         return ERR_UNAVAILABLE;

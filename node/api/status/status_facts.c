@@ -269,7 +269,9 @@ static void gather_peers(struct worker *worker, struct status_facts *facts)
     STATUS_SET_TEXT(facts->refusal, facts->refused_peers > 0 ? err_detail() : "");
     MEMBERS_EACH (slot, id, &node->members) {
         struct status_peer_failure failure = {.server = id};
+        struct link_difference why;
 
+        failure.is_outdated = link_book_differs(node->book, id, &why) && why.is_outdated;
         if (link_book_failure(node->book, id, failure.detail))
             STATUS_ADD(facts, peer_failures, failure);
     }

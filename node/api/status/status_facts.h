@@ -136,6 +136,7 @@ struct status_tls {
 
 struct status_peer_failure {
     uint64_t server;
+    bool is_outdated; /* It runs, but is refused for its release. */
     char detail[ERR_DETAIL_MAX];
 };
 

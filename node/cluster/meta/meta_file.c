@@ -65,7 +65,7 @@ void meta_publish_level(struct meta *meta, uint32_t level)
     atomic_store_explicit(&node->level, level, memory_order_relaxed);
     if (before != 0 && level > before)
         log_info("the site is now at feature level %" PRIu32
-                 "; rollback to an earlier release is no longer possible",
+                 "; rollback to a release without that level is no longer possible",
                  level);
 }
 

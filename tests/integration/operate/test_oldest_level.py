@@ -76,6 +76,8 @@ def test_no_link_comes_up_with_an_old_peer_in_either_direction(make_cluster):
         node.start()
         wait_until(lambda: clusters, node.tail)
         wait_until(lambda: "runs a release before 0.14.0, and must be upgraded" in node.get("/ready")[1], node.tail)
+        wait_until(lambda: "install the former release on node 1 again" in str(node.status()["problems"]), node.tail)
+        assert "must be upgraded" in node.get("/query?db=plant&q=SELECT+v+FROM+m", node.http)[1]
 
         with connect(node.peer) as connection:
             greeting = struct.pack("<IBQQIB", 1, PEER, clusters[0], old.number, 0, len(OLD_NODE)) + OLD_NODE
@@ -92,6 +94,8 @@ def test_an_old_peer_and_an_absent_one_call_for_an_upgrade_and_no_recovery(make_
     wait_until(lambda: "millrace node recover" in str(node.status()["history"]["notes"]), node.tail)
     with old_node(old.peer, old.number):
         wait_until(lambda: "runs a release before 0.14.0, and must be upgraded" in node.get("/ready")[1], node.tail)
-        history = node.status()["history"]
-        assert history["stuck"] and not history["notes"], history
+        status = node.status()
+        assert status["history"]["stuck"] and not status["history"]["notes"], status["history"]
+        remedies = {each["server"]: each["remedy"] for each in status["problems"] if each["kind"] == "node_down"}
+        assert remedies[old.number] == "upgrade it" != remedies[absent.number]
         assert node.stop() == 0

@@ -45,6 +45,12 @@ const char *move_text(const struct move *move)
     return "step";
 }
 
+uint32_t trust_refused(const struct node *of, bool begun)
+{
+    (void)of;
+    (void)begun;
+    return 0;
+}
 bool trust_has(const struct node *of, uint64_t server)
 {
     (void)of;
