@@ -67,7 +67,7 @@ int cli_failed(const char *command, const struct millrace *m, enum millrace_code
         fputs("The admin socket is not open to this user. Run the command with sudo, or pass\n"
               "--node HOST:PORT and a token.\n",
               stderr);
-    else if (code == MILLRACE_UNAVAILABLE && m == NULL)
+    else if (code == MILLRACE_UNAVAILABLE && m == NULL && strstr(why, "a release before") == NULL)
         fputs(
             "Specify the native ports of the nodes with --node HOST:PORT[,...] or $MILLRACE_NODE.\n"
             "To try Millrace, start a site on this machine with `millrace local up`.\n",
