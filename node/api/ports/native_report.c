@@ -46,6 +46,16 @@ void native_report_login(const struct native_conn *conn, const struct access_key
     refuse(conn, key, DELIVERIES_LOGIN, err_detail());
 }
 
+void native_report_outdated(const struct native_conn *conn)
+{
+    struct deliveries_peer sender = sender_of(conn, NULL);
+
+    if (!conn->admin)
+        deliveries_refuse(&sender, DELIVERIES_LOGIN, err_detail(),
+                          "upgrade the gateway or the program at that address, and restart it",
+                          worker_now_ms());
+}
+
 void native_report_end(struct frame_conn *frames, enum err err)
 {
     const struct native_conn *conn = CONTAINER_OF(frames, struct native_conn, frames);

@@ -54,6 +54,16 @@ def test_a_node_refuses_an_old_library(site, agent):
     assert (kind, payload[0]) == (ERROR, VERSION) and b"0.14.0" in payload and b"upgrade" in payload, payload
 
 
+def test_an_old_program_that_keeps_trying_is_a_problem(site):
+    def is_listed():
+        with connect(node.native) as connection:
+            exchange(connection, hello(b"libmillrace 0.13.0 level 12"))
+        return "upgrade the gateway or the program" in str(node.status()["problems"])
+
+    node, = site.nodes
+    wait_until(is_listed, node.tail)
+
+
 @pytest.mark.parametrize("agent", [b"outbox level 6", b"pump level 3", b"libmillrace 0.14.0 level 13"])
 def test_a_node_serves_devices_and_the_oldest_library(site, agent):
     database = agent.split()[0].decode()
@@ -67,7 +77,7 @@ def test_the_library_refuses_an_old_node(request):
     request.addfinalizer(lambda: release_ports(port))
     with old_node(port, 1):
         result = millrace("db", "list", "--node", f"127.0.0.1:{port}")
-    assert result.returncode != 0 and "before 0.14.0; upgrade" in result.stderr, result
+    assert result.returncode != 0 and "before 0.14.0; upgrade" in result.stderr and "local up" not in result.stderr
 
 
 def test_no_link_comes_up_with_an_old_peer_in_either_direction(make_cluster):
@@ -98,4 +108,6 @@ def test_an_old_peer_and_an_absent_one_call_for_an_upgrade_and_no_recovery(make_
         assert status["history"]["stuck"] and not status["history"]["notes"], status["history"]
         remedies = {each["server"]: each["remedy"] for each in status["problems"] if each["kind"] == "node_down"}
         assert remedies[old.number] == "upgrade it" != remedies[absent.number]
+        for options in [], ["--force"], ["--lost", "2,3"]:
+            assert "could split the site" in node.run("node", "recover", *options).stderr
         assert node.stop() == 0
