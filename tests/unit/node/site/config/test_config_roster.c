@@ -1,6 +1,7 @@
 #include "node/site/config/config_roster.h"
 
 #include <criterion/criterion.h>
+#include <stdio.h>
 
 static struct config_roster roster;
 
