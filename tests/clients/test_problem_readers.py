@@ -28,11 +28,11 @@ class TroubledSite:
             configure(node, settings(self.pki, node, "accept"))
             add_udp_port(node)
 
-    def start(self, *nodes):
+    def start(self, *nodes, fault="mend.piece:broken:1"):
         for node in nodes:
             disk, clock = self.disks.environment(node), self.clocks.environment(node)
             node.start(environment=disk | clock | {"LD_PRELOAD": f"{disk['LD_PRELOAD']}:{clock['LD_PRELOAD']}",
-                                                   "MILLRACE_FAULT": "mend.piece:broken:1"})
+                                                   "MILLRACE_FAULT": fault})
 
     def get(self, path):
         return self.node.request(self.node.admin, path, headers=self.headers)[1]
@@ -174,6 +174,12 @@ def test_every_reader_shows_every_kind(make_cluster, browser, tmp_path, request)
     link.restore()
     with stalling(third):
         site.check("stalls", "node 3", "warning", 1)
+    rules.write_text("groups: []")
+    assert third.stop() == 0
+    site.start(third, fault="meta.skip_change:broken:1")
+    change = "config", "set", "--force", "mqtt.database=other", "--timeout", "1s"  # It fails, since node 3 skips it.
+    wait_until(lambda: first.run(*change) and "other" in first.run("config", "show").stdout, first.tail)
+    site.check("metadata", "node 3", "critical", 1)
 
     source = (ROOT / "client/common/monitoring/problem.c").read_text()
     assert site.kinds == set(re.findall(r'\[PROBLEM_\w+\] = "(\w+)"', source))

@@ -7,7 +7,7 @@ import struct
 
 import pytest
 
-from harness import millrace, must, wait_until
+from harness import millrace, must, releases, wait_until
 from harness.faults import put_back, snapshot, wait_rejoined
 from harness.frames import crc32c
 from harness.rows import count_rows, write_rows
@@ -215,7 +215,8 @@ def restore_all(site, *arguments):
 
 
 def test_a_backup_whose_first_map_is_only_in_the_log_is_restored_beside_an_arbiter(make_cluster, tmp_path):
-    site = make_cluster(nodes=1, shards=2)
+    """Release 0.14.0 serves before it has saved anything."""
+    site = make_cluster(nodes=1, shards=2, programs=releases.programs(releases.PREVIOUS))
     node = site.nodes[0]
     for name in "meta.mrc", "sitemap":  # Neither file can be saved.
         (node.dir / f"{name}.tmp" / "blocker").mkdir(parents=True)

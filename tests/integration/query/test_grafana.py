@@ -104,7 +104,7 @@ def test_a_long_result_is_complete_and_a_reader_may_leave(site):
 
 def test_statements_change_nothing_unless_the_frame_allows_it(site):
     error, influxql, part, more = 3, 64, 65, 66
-    rest = b"\1\0" + bytes(24)  # The language, no parameters, and PromQL's times.
+    rest = b"\1\0" + bytes(33)  # The language, no parameters, PromQL's times and lookback, and no place.
     with socket.create_connection(("127.0.0.1", site.nodes[0].native), timeout=TIMEOUT) as connection:
         exchange(connection, hello())
         assert exchange(connection, frame(more))[0] == error

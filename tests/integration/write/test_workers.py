@@ -69,7 +69,7 @@ def test_sixteen_workers_keep_every_row_and_its_order_while_a_leader_is_killed(m
     assert aggregate(cluster, "plant", "count") == aggregate(cluster, "plant", "sum") == 5 * sum(rounds)
 
 
-@pytest.mark.parametrize("workers, listening", [(7, 7), (8, 7), (16, 12)])
+@pytest.mark.parametrize("workers, listening", [(7, 7), (8, 7), (16, 15)])
 def test_a_large_node_keeps_clients_away_from_the_owners_of_its_shards(make_cluster, workers, listening):
     site = make_cluster(nodes=1, workers=workers)
     node = site.nodes[0]
