@@ -141,8 +141,8 @@ class Transactions:
             replicas.""",
             self.table(), caption(setup),
             """The load generator's own 64 connections send the messages to 10,000 series, with 32,000 in flight.
-            They send binary rows, or the
-            text that earlier releases take. They go to the leader, except with `--placement spread` and MQTT, where
+            They send binary rows, or text.
+            They go to the leader, except with `--placement spread` and MQTT, where
             the followers forward two thirds of the rows. With one in flight, each message waits for a whole commit.
             `millrace_messages_send()` is called by one thread, with 32,000 in flight. The last workload is not made of
             transactions: two clients send batches of 10,000 rows to 100,000 series, and each row has ten values."""]
