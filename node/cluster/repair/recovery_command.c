@@ -223,7 +223,7 @@ enum err recovery_command(struct node *node, const struct recovery_request *requ
     else if (site_map_node(&choice->map, node->server) == NULL)
         err = err_set(ERR_INVALID, "this node is not a member of the site: use another node");
     else if (trust_refused(node, true) > 0) /* It runs, and may serve with others. */
-        err = err_wrap(ERR_INVALID, "a recovery could split the site, since a node with data runs");
+        err = err_wrap(ERR_INVALID, "a recovery could split the site; first stop the refused node");
     else if (request->lost_count == 0 && all_have_all(node))
         err = recover_whole(node, request->force, choice);
     else if (choice->map.version == 0)
