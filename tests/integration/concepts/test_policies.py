@@ -23,9 +23,9 @@ def site(make_shared_cluster):
     return cluster
 
 
-def run_query(node, q, db=""):
+def run_query(node, q, db="", **parameters):
     """The result of the last statement."""
-    status, body = node.post("/query?" + urllib.parse.urlencode({"db": db, "q": q}), b"")
+    status, body = node.post("/query?" + urllib.parse.urlencode({"db": db, "q": q, **parameters}), b"")
     assert status == 200, body
     return json.loads(body)["results"][-1]
 
@@ -108,6 +108,24 @@ def test_a_query_of_an_unknown_policy_is_told(site):
     for q in "SELECT v FROM told.yearly.t", "SHOW FIELD KEYS ON told FROM yearly.t":
         assert "retention policy not found: yearly" in run_query(node, q)["messages"][0]["text"]
     assert "messages" not in run_query(node, "SELECT v FROM told.autogen.t")
+
+
+@pytest.mark.parametrize("number, statement", enumerate([
+    "DELETE FROM t WHERE time < now()", "DELETE FROM t WHERE v > 0", "DELETE FROM t", "DELETE WHERE time < now()",
+    "DELETE FIELD v FROM t", "DROP SERIES FROM t", "DROP MEASUREMENT t"]))
+def test_a_delete_removes_only_from_the_policy_that_it_names(site, number, statement):
+    node, db = site.nodes[0], f"prune{number}"
+    names = "raw", "month", "year", "archive"
+    do(node, f"CREATE DATABASE {db} WITH NAME raw"
+       + "".join(f"; CREATE RETENTION POLICY {name} ON {db} DURATION INF" for name in names[1:]))
+    for name in names:
+        write(node, f"db={db}&rp={name}", HISTORY)
+    for typo in "mnoth", "autogen", "default":
+        assert f"retention policy not found: {typo}" in run_query(node, statement, db, rp=typo)["error"]
+    for at, name in enumerate(names[:3]):
+        scope = {"db": f"{db}/{name}"} if name == "year" else {"db": db, "rp": name}
+        assert "error" not in run_query(node, statement, **scope)
+        assert [len(values(node, f"{db}.{other}.t")) for other in names] == [0] * (at + 1) + [3] * (3 - at)
 
 
 def test_policies_are_altered_and_dropped_one_by_one(site):

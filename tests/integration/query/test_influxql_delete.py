@@ -39,7 +39,7 @@ def test_policies_are_deleted_from_and_neighbours_are_not(site):
         write(first.http, database, ["m,h=x v=1i 1", "m,h=y v=2i 2", "mm,h=x v=3i 3"])
     write(first.http, "a/r", ['z h="a field" 1'])
     assert "fields not supported" in results(second, "a&consistency=any", "DELETE WHERE h != 'x'")[0]["error"]
-    last_column(second, "a&rp=r", "DROP SERIES FROM m WHERE h = 'x'")
+    last_column(second, "a", "DROP SERIES FROM m WHERE h = 'x'")
     for node in site.nodes:
         assert [own(site, node, name) for name in ["a/r", "a", "a/own", "ab"]] == [["2"]] * 2 + [["1", "2"]] * 2
     assert last_column(first, "a", "SHOW SERIES") == ["m,h=y", "mm,h=x", "z"]

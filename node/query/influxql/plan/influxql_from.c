@@ -134,6 +134,21 @@ static enum err select_tables(struct search *search, const struct job_database *
     return err;
 }
 
+static bool removes_rows(const struct influxql_statement *statement)
+{
+    return statement->kind == INFLUXQL_DELETE || statement->kind == INFLUXQL_DROP_SERIES ||
+           statement->kind == INFLUXQL_DROP_MEASUREMENT;
+}
+
+bool influxql_from_names_policy(const struct influxql_job *with,
+                                const struct influxql_source *source)
+{
+    if (source->policy[0] != '\0' || with->statement->kind == INFLUXQL_SELECT)
+        return true;
+    return removes_rows(with->statement) &&
+           (source->database[0] != '\0' || with->policy[0] != '\0');
+}
+
 static enum err select_policies(struct search *search, const struct influxql_source *source)
 {
     const struct influxql_job *with = search->with;
@@ -152,10 +167,9 @@ static enum err select_policies(struct search *search, const struct influxql_sou
     }
     if (d.size == 0)
         return err_set(ERR_INVALID, "database name required");
-    if (source->policy[0] != '\0' || with->statement->kind == INFLUXQL_SELECT ||
-        (deletes && source->database[0] != '\0')) {
+    if (influxql_from_names_policy(with, source)) {
         err = influxql_site_read(site, d, slice_from_text(policy), &database, &unknown);
-        if (err == ERR_OK && unknown && deletes)
+        if (err == ERR_OK && unknown && removes_rows(with->statement))
             return err_set(ERR_NOT_FOUND, "retention policy not found: %s", policy);
         if (err == ERR_OK && unknown)
             influxql_response_warn(with->response,

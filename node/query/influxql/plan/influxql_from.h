@@ -32,8 +32,7 @@ struct influxql_from {
 /**
  * Find the tables of a list of sources. Subqueries and unknown tables are skipped.
  *
- * sources  NULL means all tables. Except in SELECT, a source that names no policy stands for the
- *          database and all its retention policies.
+ * sources  NULL means all tables.
  * Errors   ERR_INVALID or ERR_NOT_FOUND for the database, ERR_LIMIT if a pattern is too slow, and
  *          those of job_memory.h
  */
@@ -42,6 +41,10 @@ MUST_CHECK enum err influxql_from_find(const struct influxql_job *with,
                                        struct influxql_from *ret_from);
 void influxql_from_fini(struct influxql_from *from, struct job_env *env);
 
+/** Whether a source stands for one policy, and not for all those of its database. It does if it
+ * names one, in SELECT, and in a statement that removes rows if the request names one. */
+bool influxql_from_names_policy(const struct influxql_job *with,
+                                const struct influxql_source *source);
 /** Find the policy of one source that is a table, or of the target. A policy that it names must
  * exist. The result is borrowed until the next JOB_LOOKUP. ERR_INVALID, ERR_NOT_FOUND. */
 MUST_CHECK enum err influxql_from_policy(const struct influxql_job *with,
