@@ -40,7 +40,8 @@ def test_the_node_that_disagrees_is_named_and_gets_the_state_of_the_others(make_
     problem = wait_problem(first, "metadata", "differ from those of nodes 1, 2")
     assert (problem["server"], problem["severity"], listed(first)[0]) == (3, "critical", 1)
     assert "empty meta.mrc and meta.mrc.copy" in problem["remedy"]
-    assert disagreeing(first) == [3]
+    # The command asks every node, whereas one node's list follows the reports of the others.
+    assert wait_until(lambda: disagreeing(first), lambda: listed(first)) == [3]
     assert "the meta group skipped entry" in last.log.read_text()
 
     follow_remedy(last)
