@@ -36,6 +36,6 @@ def test_concurrent_runs_agree_on_one_authority(tmp_path):
 
     with concurrent.futures.ThreadPoolExecutor(3) as pool:
         assert set(pool.map(play, "abc")) == {(tmp_path / "pki/ca.crt").read_text()}
-    assert sorted(path.name for path in (tmp_path / "pki").iterdir()) == ["ca.crt", "ca.key"]
+    assert sorted(path.name for path in (tmp_path / "pki").iterdir()) == [".gitignore", "ca.crt", "ca.key"]
     assert (must(run("openssl", "pkey", "-pubout", "-in", tmp_path / "pki/ca.key"))
             == must(run("openssl", "x509", "-noout", "-pubkey", "-in", tmp_path / "pki/ca.crt")))

@@ -28,6 +28,8 @@ def sync(folder: pathlib.Path) -> None:
 def write(path: pathlib.Path, text: str) -> None:
     for folder in (path.parent.parent, path.parent):
         folder.mkdir(mode=0o700, parents=True, exist_ok=True)
+    if not (ignore := path.parent.parent / ".gitignore").exists():
+        ignore.write_text("*\n", encoding="utf-8")
     with tempfile.TemporaryDirectory(dir=path.parent, prefix=".new-") as staging:
         with open(os.open(f"{staging}/file", os.O_WRONLY | os.O_CREAT, 0o600), "w", encoding="utf-8") as file:
             file.write(text)

@@ -8,6 +8,15 @@
   delegate_to: localhost
   become: false
 
+- name: Keep the folder out of git
+  ansible.builtin.copy:
+    content: "*\n"
+    dest: "{{ millrace_backup_to }}/.gitignore"
+    force: false
+    mode: "0600"
+  delegate_to: localhost
+  become: false
+
 - name: Backup
   when: not ansible_check_mode
   vars:

@@ -11,6 +11,13 @@
         state: directory
         mode: "0700"
 
+    - name: Keep the folder out of git
+      ansible.builtin.copy:
+        content: "*\n"
+        dest: "{{ folder }}/.gitignore"
+        force: false
+        mode: "0600"
+
     - name: Key of the authority
       community.crypto.openssl_privatekey:
         path: "{{ folder }}/ca.key.{{ inventory_hostname }}"
