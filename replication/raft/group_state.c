@@ -45,7 +45,8 @@ static void look_at_peers(const struct group *group, struct group_state *state)
     state->servers = configuration->n;
 }
 
-/* The core steps down without a majority, but later if the timeout has grown or the node stalls. */
+/* The others may elect a successor one timeout after our last heartbeat, and their response to it
+ * may have been held for a third of that (group_idle.h). The core steps down only later. */
 static bool is_isolated(const struct group *group, const struct group_state *state)
 {
     uint32_t heard = 0;
@@ -55,8 +56,8 @@ static bool is_isolated(const struct group *group, const struct group_state *sta
 
         heard += !state->peers[i].learner &&
                  (state->peers[i].server == state->server ||
-                  (peer != NULL && group_since_ms(group, peer->heard_ms) <=
-                                       2 * (uint64_t)group->options.election_ms));
+                  (peer != NULL &&
+                   group_since_ms(group, peer->heard_ms) <= group->options.election_ms / 2));
     }
     return heard <= state->voters / 2;
 }

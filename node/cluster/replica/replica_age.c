@@ -3,7 +3,6 @@
 enum {
     UPDATE_MS = 100,
     DOUBT_ELECTIONS = 3,
-    DEPOSED_ELECTIONS = 2, /* A leader without a majority is `isolated` after this many timeouts. */
 };
 
 static uint64_t before(uint64_t now_ms, uint64_t ms)
@@ -38,7 +37,7 @@ uint64_t replica_age_update(struct replica_age *age, const struct group_state *s
         age->doubts_until_ms = now_ms + DOUBT_ELECTIONS * election_ms;
     age->updated_ms = now_ms;
     if (state->ready && !state->isolated && now_ms >= age->doubts_until_ms) {
-        age->current_ms = before(now_ms, DEPOSED_ELECTIONS * election_ms);
+        age->current_ms = before(now_ms, election_ms / 2); /* It would be `isolated` by now. */
         return 0;
     }
     if (!state->leading && state->leader != 0 && !state->lacks && group_has_earlier_terms(state))

@@ -151,9 +151,9 @@ Test(group_timeout, a_leader_knows_in_time_that_it_is_isolated_although_it_steps
     starve(leader);
     cr_assert_not(rig_state(rig, leader).isolated);
     cut_off(leader, true);
-    rig_run(rig, 2 * ELECTION_MS + 1);
+    rig_run(rig, ELECTION_MS / 2 + 1);
     cr_assert(rig_state(rig, leader).leading);
-    cr_assert(rig_state(rig, leader).isolated);
+    cr_assert(rig_state(rig, leader).isolated, "before the others can elect a successor");
 }
 
 Test(group_timeout, an_early_campaign_elects_the_first_leader_and_deposes_none)

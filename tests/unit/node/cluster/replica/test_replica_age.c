@@ -35,7 +35,7 @@ Test(replica_age, grows_on_a_leader_that_is_isolated)
 {
     cr_assert_eq(after(1000, (struct group_state){.leading = true, .ready = true}), 0);
     cr_assert_eq(after(500, (struct group_state){.leading = true, .ready = true, .isolated = true}),
-                 1100);
+                 650);
 }
 
 Test(replica_age, is_unknown_without_an_entry_of_the_leaders_term)
