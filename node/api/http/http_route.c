@@ -163,12 +163,23 @@ static void allow_page(struct http_conn *conn)
     http_answer(conn, &(struct http_answer){.status = HTTP_STATUS_NO_CONTENT, .headers = headers});
 }
 
+/* What replaces an endpoint of InfluxDB 2.x. */
+static const char *alternative_to(struct slice path)
+{
+    if (slice_equal(path, slice_from_text("/api/v2/query")))
+        return "; Millrace has no Flux, so send InfluxQL to /query";
+    if (slice_equal(path, slice_from_text("/api/v2/delete")))
+        return "; send an InfluxQL DELETE to /query, or run millrace delete";
+    return "";
+}
+
 static void not_found(struct http_conn *conn)
 {
+    struct slice path = {conn->request.url, strcspn(conn->request.url, "?")};
     char text[ERR_DETAIL_MAX];
 
-    (void)snprintf(text, sizeof text, "no such endpoint: %.*s",
-                   (int)strcspn(conn->request.url, "?"), conn->request.url);
+    (void)snprintf(text, sizeof text, "no such endpoint: %.*s%s", (int)path.size, path.data,
+                   alternative_to(path));
     http_route_error(conn, HTTP_STATUS_NOT_FOUND, NULL, text);
 }
 

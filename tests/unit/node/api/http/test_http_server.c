@@ -285,6 +285,8 @@ Test(http, knows_its_paths_and_their_methods, .init = start, .fini = stop)
         {"GET /pings HTTP/1.1\r\n\r\n", 404, "no such endpoint: /pings"},
         {"GET /a\"b?c HTTP/1.1\r\n\r\n", 404, "no such endpoint: /a\\\"b"},
         {"GET /status HTTP/1.1\r\n\r\n", 404, "no such endpoint: /status"},
+        {"POST /api/v2/query?org=a HTTP/1.1\r\n\r\n", 404, "send InfluxQL to /query"},
+        {"POST /api/v2/delete HTTP/1.1\r\n\r\n", 404, "run millrace delete"},
         {"GET /write HTTP/1.1\r\n\r\n", 405, "Allow: POST\r\n"},
         {"DELETE /ping HTTP/1.1\r\n\r\n", 405, "Allow: GET, HEAD\r\n"},
         {"SOURCE /ping HTTP/1.1\r\n\r\n", 405, "/ping accepts GET or HEAD, not SOURCE"},
