@@ -320,12 +320,23 @@ static void hold_groups(struct node *node)
     }
 }
 
+/* Certificates alone would leave a new site open to plaintext. A node cannot tell whether the site
+ * that it is about to meet allows that, so it has no safe default. */
+static enum err check_tls_mode(const struct node *node)
+{
+    if (!node->options.tls.lacks_mode || node->options.cluster.join || node->site_id != 0)
+        return ERR_OK;
+    return err_set(ERR_INVALID, "a new node with a certificate needs tls.mode: set it to demand, "
+                                "or to accept if the site must also allow plaintext connections");
+}
+
 /* Open the stores and groups, and replay the log. */
 static enum err open_all(struct node *node, bool rejoin)
 {
     char dir[4096];
     struct log_options log = log_options_of(node, dir, sizeof dir);
     uint32_t group;
+    bool is_new;
     enum err err = rejoin_open(node, rejoin, &node->rejoin);
 
     if (err == ERR_OK)
@@ -336,12 +347,15 @@ static enum err open_all(struct node *node, bool rejoin)
         err = open_groups(node);
     if (err == ERR_OK)
         err = open_log(node);
+    is_new = err == ERR_OK && node->replayed.records == 0 && meta_applied(node->meta) == 0;
+    if (is_new)
+        err = check_tls_mode(node);
     if (err == ERR_OK && node->replayed.records == 0 &&
         !founding_is_alone(node, meta_applied(node->meta) > 0) &&
         !rejoin_next(node->rejoin, &group))
         hold_groups(node);
     if (err == ERR_OK)
-        founding_open(node, node->replayed.records == 0 && meta_applied(node->meta) == 0);
+        founding_open(node, is_new);
     return err == ERR_OK ? authority_start(node) : err;
 }
 

@@ -263,6 +263,8 @@ static void derive(const struct options_source *source, const struct options_nod
     if (!is_given(source, &options->mqtt.host))
         memcpy(options->mqtt.host, options->listen.host, sizeof options->mqtt.host);
     options->tls.demand_locally = options->tls.demand;
+    options->tls.lacks_mode =
+        options->tls.cert[0] != '\0' && !is_given(source, &options->tls.demand);
     options->access.required_locally = options->access.required;
     options->tls.demand |= options->tls.managed;
     options->access.required |= options->tls.managed;

@@ -180,7 +180,8 @@ struct options {
         bool demand; /* Connections without TLS are refused. */
         /* Not a setting: the node's own settings say `demand`, so no stored value weakens it. */
         bool demand_locally;
-        bool managed; /* The node makes its certificates. It has none of the files above. */
+        bool lacks_mode; /* Not a setting: the node has a certificate, but no `mode` is given. */
+        bool managed;    /* The node makes its certificates. It has none of the files above. */
         char names[OPTIONS_PATH_MAX];
         uint64_t lifetime_ms; /* 0: the certificate is undated. */
         /* The names of secrets. */

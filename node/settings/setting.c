@@ -56,10 +56,8 @@ const struct setting settings[] = {
     {"cluster.join", SETTING_SWITCH, AT(cluster.join), 0, 0, "false", NULL,
      "With an empty data directory, never found a site: get the site map from the nodes in "
      "cluster.nodes, and wait for millrace cluster add. A node that has data ignores it."},
-    {"cluster.wait_for_founders", SETTING_SWITCH, AT(cluster.wait_for_founders), 0, 0, "false",
-     NULL,
-     "Found a site only once all nodes in cluster.nodes have reported that they are empty, instead "
-     "of a majority. Nodes that lose their disks together then cannot found a second site."},
+    {"cluster.wait_for_founders", SETTING_SWITCH, AT(cluster.wait_for_founders), 0, 0, "true", NULL,
+     "Has no effect: a site is always founded only once all nodes in cluster.nodes run."},
 
     {"listen.host", SETTING_ADDRESS, AT(listen.host), 0, 0, "0.0.0.0", NULL,
      "Address that the native, HTTP and peer ports listen on. Use :: for both IPv4 and IPv6."},
@@ -130,7 +128,8 @@ const struct setting settings[] = {
      "line."},
     {"tls.mode", SETTING_TLS, AT(tls.demand), 0, 0, "accept", NULL,
      "With accept, all ports allow both TLS and plaintext connections, so that a site can enable "
-     "TLS one node at a time. With demand, TLS is required. udp.port and tcp.port never use TLS."},
+     "TLS one node at a time. With demand, TLS is required. A new site with certificates must set "
+     "this. udp.port and tcp.port never use TLS."},
     {"tls.managed", SETTING_SWITCH, AT(tls.managed), 0, 0, "false", NULL,
      "The site has its own CA, and this node makes its certificates. millrace init and millrace "
      "join set this in member.yaml. TLS and authentication are then required, unless the site "

@@ -257,7 +257,7 @@ def test_two_empty_founders_wait_for_the_third(site, ledger):
         site.lose_volumes(1, 2)
 
     def waits(ordinal):
-        return (address := site.address(ordinal)) and "from node 3, as cluster.wait_for_founders" in site.request(
+        return (address := site.address(ordinal)) and "ran before, from node 3; a new site" in site.request(
             "/ready", address=address)[1]
 
     wait_until(lambda: waits(1) and waits(2), "the pods do not say what they wait for", pause_max=0.5)

@@ -3,19 +3,18 @@
  *
  * The other nodes are asked whether they have ever heard of this one (state/rejoin_heard.c).
  *
- *     one of them has                  all have answered, none has      with us, most are empty
- *                    |                               |                            |
- *              lost: --rejoin                     a first start              a first start
+ *     one of them has                  all have answered, none has
+ *                    |                               |
+ *              lost: --rejoin                     a first start
  *
- * Otherwise the node waits, and says for which others. Most of the nodes are enough, so that two of
- * three can begin without the third one; before that counts, the links have had time to come up.
+ * Otherwise the node waits, and says for which others.
  *
- * ALL       Two of three nodes that lose their disks while the third is down are a majority too.
- *           With cluster.wait_for_founders, a node therefore waits for the responses of all.
+ * ALL       A majority of empty nodes is not enough: two of three nodes that lose their disks while
+ *           the third is down would found a second site.
  * JOINING   With cluster.join, or the id of a site in its directory, a blank node founds nothing.
  *           It waits until a site map lists it, and then gets its replicas as after a lost disk. In
  *           a site without a map it may still be a late founder, once another node has begun.
- * MAP       A site that has a map was founded, so a majority of empty nodes proves nothing. A node
+ * MAP       A site that has a map was founded, so empty nodes alone prove nothing. A node
  *           still starts its groups if ALL members say that it has never taken part, and either the
  *           map is still that of the founding (a new site gets it before a slow founder has
  *           finished asking), or all have only restored state. Anything else counts as a lost disk.
@@ -131,11 +130,12 @@ static bool links_had_time(const struct rejoin *rejoin)
     return worker_now_ms() - rejoin->first.begin_ms >= LINKS_MS;
 }
 
-static enum verdict wait_for(const struct census *census, const char *alternative)
+static enum verdict wait_for(const struct census *census)
 {
     (void)err_set(ERR_UNAVAILABLE,
-                  "the log is empty: waiting to learn whether this node ran before, from node%s%s",
-                  census->missing, alternative);
+                  "the log is empty: waiting to learn whether this node ran before, from node%s; a "
+                  "new site begins once all nodes in cluster.nodes run",
+                  census->missing);
     return WAIT;
 }
 
@@ -164,13 +164,7 @@ static enum verdict judge_without_map(struct rejoin *rejoin, const struct census
     if (node->site_id != 0 || (rejoin->first.joins && census->begun == 0))
         return wait_for_site(rejoin);
     atomic_store(&rejoin->first.abstains, false);
-    if (census->missed == 0)
-        return FIRST_START;
-    if (node->options.cluster.wait_for_founders)
-        return wait_for(census, ", as cluster.wait_for_founders requires");
-    if (!rejoin->first.joins && census->empty > node->members.count / 2 && links_had_time(rejoin))
-        return FIRST_START;
-    return wait_for(census, " or from a majority of nodes with empty logs");
+    return census->missed == 0 ? FIRST_START : wait_for(census);
 }
 
 /* Whether the groups that this node would bootstrap are those that the founders bootstrapped. */
@@ -201,7 +195,7 @@ static enum verdict judge_with_map(struct rejoin *rejoin, const struct census *c
         return restored || is_as_founded(rejoin) ? FIRST_START : LOST;
     if (trust_refused(node, true) > 0 && census->begun == 0)
         return WAIT;
-    return census->begun > 0 && links_had_time(rejoin) ? LOST : wait_for(census, "");
+    return census->begun > 0 && links_had_time(rejoin) ? LOST : wait_for(census);
 }
 
 static enum verdict judge_joining(struct rejoin *rejoin)

@@ -1,9 +1,10 @@
-"""A new site has all features as soon as it is ready, for which a quorum of its nodes is enough."""
+"""A new site has all features as soon as it is ready, and is founded only by all of its nodes."""
+import shutil
 
 import pytest
 
-from harness import Node, must
-from harness.influxql import last_column
+from harness import BIN, Node, must, run, wait_until
+from harness.tls import Pki, configure, settings
 
 pytestmark = pytest.mark.default_election_timeout
 
@@ -31,22 +32,32 @@ def test_a_ready_new_site_has_all_features(make_cluster, nodes):
     assert not (site.nodes[0].dir / "founding").exists()
 
 
-def test_two_of_three_nodes_serve_everything_and_the_last_one_catches_up(make_cluster):
-    site = make_cluster(shards=1)
-    late, *early = site.nodes
-    for node in early:
-        node.start()
-    site.wait_ready()
-    expect_current(site)
-    early[0].write("/write?db=d", "m v=1i 1\nm v=2i 2\nm v=3i 3")
-    last_column(early[1], "d", "DELETE FROM m WHERE v < 2")
-    assert last_column(early[0], "d", "SELECT first_time(v) FROM m") == [2]
-    assert "node 2: applied" in early[0].run("config", "set", "rules.interval=5s").stdout
-    for node in early:
-        restart(node)
-
-    late.start()
-    site.wait_ready()
-    expect_current(site)
+def test_two_empty_nodes_of_three_found_no_second_site(make_cluster):
+    site = make_cluster(shards=1).start()
+    kept, *wiped = site.nodes
+    kept.write("/write?db=d&precision=s", "m v=1i 1")
     site.wait_equal()
-    assert site.site_map()["settled"] and last_column(late, "d", "SELECT v FROM m") == [2, 3]
+    for node in site.nodes:
+        assert node.stop() == 0
+    for node in wiped:
+        shutil.rmtree(node.dir)
+        node.start()
+    for node in wiped:
+        wait_until(lambda: "from node 1; a new site begins once all" in node.log.read_text(), node.tail)
+        assert node.readiness() is None
+
+
+def test_a_new_site_with_certificates_must_say_whether_it_allows_plaintext(make_cluster, tmp_path):
+    site = make_cluster(nodes=1, shards=1)
+    (node,), pki = site.nodes, Pki(tmp_path / "pki")
+    pki.node(1)
+    configure(node, settings(pki, node, "accept"))
+    with_mode = node.config.read_text()
+    node.config.write_text(with_mode.replace(", mode: accept", ""))
+    assert "needs tls.mode: set it to demand" in run(BIN / "millraced", "--config", node.config).stderr
+
+    node.config.write_text(with_mode)
+    site.start()
+    node.config.write_text(with_mode.replace(", mode: accept", ""))
+    restart(node)
+    assert node.status()["tls"]["mode"] == "accept", "a site that exists keeps running"

@@ -199,11 +199,7 @@ enum err rejoin_check_held(struct rejoin *rejoin)
     if (!rejoin_holds(rejoin))
         return ERR_OK;
     (void)pthread_mutex_lock(&rejoin->lock);
-    err = err_set(ERR_UNAVAILABLE, "%s",
-                  rejoin->first.joins || rejoin->node->options.cluster.wait_for_founders
-                      ? rejoin->first.what
-                      : "the log is empty; checking with the other nodes whether "
-                        "this node has run before");
+    err = err_set(ERR_UNAVAILABLE, "%s", rejoin->first.what);
     (void)pthread_mutex_unlock(&rejoin->lock);
     return err;
 }

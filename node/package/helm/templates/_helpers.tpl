@@ -70,7 +70,7 @@ securityContext:
 {{- $nodes = append $nodes (dict "id" (add1 $at) "host" (include "millrace.host" (list $ (add1 $at)))) }}
 {{- end }}
 {{- $own := dict "node" (dict "data_dir" "/var/lib/millrace/data")
-    "cluster" (dict "id" .Release.Name "nodes" $nodes "wait_for_founders" true) }}
+    "cluster" (dict "id" .Release.Name "nodes" $nodes) }}
 {{- if not .Values.insecure }}
 {{- $_ := set $own "tls" (dict "ca" "/etc/millrace-tls/ca.crt" "mode" "demand") }}
 {{- $_ := set $own "access" (dict "required" true) }}

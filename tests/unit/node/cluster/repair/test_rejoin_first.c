@@ -64,13 +64,14 @@ Test(rejoin_first, one_that_another_one_has_heard_of_has_lost_its_log)
     cr_assert_not(mem_disk_exists(memory, "data/unheard"));
 }
 
-Test(rejoin_first, most_may_begin_without_the_others)
+Test(rejoin_first, one_that_has_begun_stays_empty_for_those_that_it_found_empty)
 {
     others[3].away = true;
     others[1].known.begins = true;
     hold();
     cr_assert(rejoin_known(rejoin, 3, 33).begins);
     cr_assert_not(rejoin_known(rejoin, 3, 33).knows);
+    others[3].away = false;
     wait_begun();
     cr_assert(rejoin_known(rejoin, 1, 11).begins, "it asks later than it was asked");
     cr_assert_not(rejoin_known(rejoin, 1, 12).begins, "another start, another disk");

@@ -92,22 +92,16 @@ static enum outcome conclude(const char *of_others, bool has_state)
     return outcome;
 }
 
-Test(rejoin_first_map, two_wiped_founders_are_no_majority_once_they_know_the_map)
+Test(rejoin_first_map, a_majority_of_empty_nodes_founds_nothing)
 {
-    cr_assert_eq(conclude("E -", false), FOUNDS);
-    set_map();
     cr_assert_eq(conclude("E -", false), WAITS);
-    cr_assert_eq(conclude("E K", false), COPIES);
-}
-
-Test(rejoin_first_map, a_majority_founds_nothing_if_it_must_wait_for_all_founders)
-{
-    node.options.cluster.wait_for_founders = true;
-    cr_assert_eq(conclude("E -", false), WAITS);
-    cr_assert_not_null(strstr(waited_for, "node 3, as cluster.wait_for"), "%s", waited_for);
+    cr_assert_not_null(strstr(waited_for, "from node 3; a new site"), "%s", waited_for);
     cr_assert_eq(conclude("E E", false), FOUNDS);
     cr_assert_eq(conclude("B E", false), FOUNDS, "another founder has already heard from all");
     cr_assert_eq(conclude("K -", false), COPIES);
+    set_map();
+    cr_assert_eq(conclude("E -", false), WAITS);
+    cr_assert_eq(conclude("E K", false), COPIES);
 }
 
 Test(rejoin_first_map, a_slow_founder_begins_only_if_all_confirm_that_it_never_took_part)
