@@ -56,7 +56,7 @@ static inline double of_floats(enum arith_op op, double x, double y)
     case ARITH_MULTIPLY:
         return x * y;
     case ARITH_DIVIDE:
-        return y == 0 ? 0 : x / y;
+        return y == 0 ? NAN : x / y;
     case ARITH_MODULO:
         return fmod(x, y);
     case ARITH_POW:
@@ -207,6 +207,7 @@ void arith_run(enum arith_op op, const struct points *left, const struct points 
 {
     const struct points x = *left, y = *right, to = *out;
     unsigned type = arith_type(op, x.type, y.type);
+    bool divides = op == ARITH_DIVIDE || op == ARITH_MODULO;
 
     out->type = type;
     if (type == FIELD_BOOL) {
@@ -215,6 +216,8 @@ void arith_run(enum arith_op op, const struct points *left, const struct points 
     }
     for (uint32_t i = 0; i < count; i++)
         to.present[i] = (type != 0) & (x.present[i] != 0) & (y.present[i] != 0);
+    for (uint32_t i = 0; type != FIELD_FLOAT && divides && i < count; i++)
+        to.present[i] &= y.bits[i] != 0;
     if (type == FIELD_FLOAT)
         run_floats(op, &x, &y, count, &to);
     else if (type == FIELD_INT)

@@ -5,8 +5,8 @@
  *          integers wrap around, as in InfluxDB, and their quotient is a float. Unsigned results do
  *          not wrap (points.h), and their quotient is an integer. abs, floor, ceil and round keep
  *          the type, and the other functions return floats. & | ^ take integers and booleans.
- * NULLS    A null operand gives a null result, except that it counts as false next to a boolean. x
- *          / 0 is 0, and so is x % 0 for integers. A result of NaN becomes null.
+ * NULLS    A null operand gives a null result, except that it counts as false next to a boolean.
+ *          x / 0 and x % 0 are null, and so is a result of NaN.
  *
  * A formula applies these operations, one run at a time, to inputs whose rows have the same
  * timestamps. It is a list of terms, each of which refers only to earlier ones:

@@ -3,6 +3,8 @@
 #include <math.h>
 #include <string.h>
 
+#include "storage/base/check.h"
+
 static bool is_negative(struct exact x)
 {
     return int128_less(x.small, int128_of(0));
@@ -72,8 +74,7 @@ static struct exact divide(struct exact x, struct exact y, bool wants_remainder)
     uint64_t remainder;
     double rest;
 
-    if (y.large == 0 && int128_equal(divisor, zero.small))
-        return zero;
+    DCHECK(y.large != 0 || !int128_equal(divisor, zero.small));
     if (x.large == 0 && (fabs(y.large) > 0 || int128_less(dividend, divisor)))
         return wants_remainder ? x : zero;
     if (x.large == 0 && y.large == 0 && int128_high(divisor) == 0) {

@@ -26,7 +26,7 @@ struct exact exact_load(unsigned type, uint64_t bits);
 unsigned exact_store(struct exact value, uint64_t *ret_bits);
 
 /** Apply an operator from ROW_FILTER_ADD to ROW_FILTER_MODULO. A quotient is truncated toward 0.
- * Division by 0 gives 0, and so does the remainder. */
+ * The caller has ruled out a division by 0. */
 struct exact exact_compute(enum row_filter_op op, struct exact x, struct exact y);
 struct exact exact_abs(struct exact x);
 

@@ -10,8 +10,7 @@
  *          is null.
  * NUMBERS  If one operand is a float, both are converted to floats. Integers compare exactly,
  *          whatever their signs. Arithmetic on two signed integers wraps around, and divides as
- *          floats. With an unsigned operand, it follows exact.h. x / 0 is 0, and so is x % 0 for
- *          integers.
+ *          floats. With an unsigned operand, it follows exact.h. x / 0 and x % 0 are null.
  * OTHERS   Strings and booleans can be tested for equality, but have no order. Booleans also
  *          support the BIT steps.
  * TYPES    Any other comparison is false, including NOT_EQUAL and NOT_FINDS, and any other

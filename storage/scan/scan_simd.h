@@ -34,7 +34,7 @@ struct scan_simd {
     /** Convert FIELD_INT or FIELD_UINT to floats. */
     void (*to_floats)(enum field_type type, const uint64_t *bits, size_t count, uint64_t *ret_bits);
 
-    /** Add, subtract, multiply or divide. Division by 0 gives 0. */
+    /** Add, subtract, multiply or divide. */
     void (*join_floats)(enum row_filter_op op, const uint64_t *a, const uint64_t *b, size_t count,
                         uint64_t *ret_bits);
 

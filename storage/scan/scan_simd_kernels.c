@@ -103,8 +103,7 @@ static void join_floats(enum row_filter_op op, const uint64_t *restrict a,
     else if (op == ROW_FILTER_MULTIPLY)
         EACH(ret_bits, float_to_bits(float_from_bits(a[i]) * float_from_bits(b[i])));
     else
-        EACH(ret_bits, float_to_bits(float_from_bits(a[i]) / float_from_bits(b[i])) &
-                           (0 - (uint64_t)(b[i] << 1 != 0)));
+        EACH(ret_bits, float_to_bits(float_from_bits(a[i]) / float_from_bits(b[i])));
 }
 
 static void join_integers(enum row_filter_op op, const uint64_t *restrict a,

@@ -88,7 +88,7 @@ static struct scan_value join_floats(enum row_filter_op op, double x, double y)
     case ROW_FILTER_MULTIPLY:
         return of_float(x * y);
     case ROW_FILTER_DIVIDE:
-        return of_float(y == 0 ? 0 : x / y);
+        return of_float(x / y);
     case ROW_FILTER_MODULO:
         return of_float(fmod(x, y));
     default:
@@ -106,7 +106,7 @@ static uint64_t join_bits(enum row_filter_op op, uint64_t x, uint64_t y)
     case ROW_FILTER_MULTIPLY:
         return x * y;
     case ROW_FILTER_MODULO: /* INT64_MIN % -1 would trap. */
-        return y == 0 || y == UINT64_MAX ? 0 : (uint64_t)((int64_t)x % (int64_t)y);
+        return y == UINT64_MAX ? 0 : (uint64_t)((int64_t)x % (int64_t)y);
     case ROW_FILTER_BIT_AND:
         return x & y;
     case ROW_FILTER_BIT_OR:
@@ -128,7 +128,8 @@ struct scan_value scan_value_join(enum row_filter_op op, struct scan_value a, st
         return scan_value_bool(compare(op, a, b));
     if (a.type == FIELD_BOOL && b.type == FIELD_BOOL && op >= ROW_FILTER_BIT_AND)
         return scan_value_bool(join_bits(op, a.bits, b.bits) != 0);
-    if (!is_number(a) || !is_number(b))
+    if (!is_number(a) || !is_number(b) ||
+        ((op == ROW_FILTER_DIVIDE || op == ROW_FILTER_MODULO) && as_float(b) == 0))
         return nothing;
     if (a.type == FIELD_FLOAT || b.type == FIELD_FLOAT || (has_sign && op == ROW_FILTER_DIVIDE))
         return join_floats(op, as_float(a), as_float(b));

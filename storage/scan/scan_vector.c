@@ -275,6 +275,15 @@ static const uint64_t *bits_as(uint32_t type, const struct scan_vector *numbers,
     return buffer;
 }
 
+static void drop_zero_divisors(uint32_t type, const uint64_t *restrict divisors, uint32_t rows,
+                               uint8_t *restrict present)
+{
+    const unsigned sign_bits = type == FIELD_FLOAT; /* -0.0 is zero too. */
+
+    for (uint32_t i = 0; i < rows; i++)
+        present[i] = divisors[i] << sign_bits != 0 ? present[i] : 0;
+}
+
 /* At least one operand is not constant. */
 static struct scan_vector join_numbers(enum row_filter_op op, uint32_t type,
                                        const struct scan_vector *a, const struct scan_vector *b,
@@ -293,6 +302,8 @@ static struct scan_vector join_numbers(enum row_filter_op op, uint32_t type,
         return scan_vector_mask(buffer->present);
     }
     (type == FIELD_FLOAT ? simd->join_floats : simd->join_integers)(op, x, y, rows, buffer->bits);
+    if (op == ROW_FILTER_DIVIDE || op == ROW_FILTER_MODULO)
+        drop_zero_divisors(type, y, rows, buffer->present);
     if (memchr(buffer->present, 0, rows) != NULL)
         simd->clear_absent(buffer->present, rows, buffer->bits);
     return values_in(buffer, type);

@@ -25,6 +25,11 @@ class Case(NamedTuple):
     method: str = "POST"
 
 
+def without_zero_fractions(text: str) -> str:
+    """InfluxDB and release 0.14.0 print the float 6.0 as 6 in JSON."""
+    return re.sub(r"\.0(?=[,\]\n])", "", text)
+
+
 def without_own_warnings(text: str) -> str:
     """InfluxDB gives no warning for an unknown table or field, for an integral, or for a field of several types."""
     message = (r'\s*\{\s*"level": ?"warning",\s*"text": ?"'

@@ -640,3 +640,15 @@ enum err query_rig_run(struct query_rig *rig, struct job *job, int64_t now_ns, s
 {
     return query_rig_run_with(rig, job, now_ns, NULL, NULL, out);
 }
+
+const char *query_rig_trim_floats(struct bytes *json)
+{
+    char *to = (char *)json->data;
+
+    for (const char *from = to; (*to = *from) != '\0'; to++) {
+        from++;
+        if (from[0] == '.' && from[1] == '0' && from[2] != '\0' && strchr(",]\n", from[2]) != NULL)
+            from += 2;
+    }
+    return (const char *)json->data;
+}

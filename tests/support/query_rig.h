@@ -66,4 +66,7 @@ MUST_CHECK enum err query_rig_run_with(struct query_rig *rig, struct job *job, i
 MUST_CHECK enum err query_rig_run(struct query_rig *rig, struct job *job, int64_t now_ns,
                                   struct bytes *out);
 
+/** Spell the floats of a response that ends with a NUL as InfluxDB does: 6.0 as 6. Returns it. */
+const char *query_rig_trim_floats(struct bytes *json);
+
 #endif

@@ -23,7 +23,7 @@ PANELS = [
     f'SELECT mean("idle") * -1 + 100 AS "busy" FROM "autogen"."cpu" WHERE {T} GROUP BY time(2m) ORDER BY time ASC',
     f'SELECT 100 - last("idle") FROM "cpu" WHERE "host" =~ /^a$/ AND {T}',
     f'SELECT mean(used) as used, mean(total) as total FROM "mem" WHERE host =~ /a$/ AND {T} GROUP BY time(5m), *',
-    f'SELECT last("used") / last("total") * 100 FROM "mem" WHERE {T} GROUP BY "host"',
+    f'SELECT last("used") / last("total") * 100 FROM "mem" WHERE {T} AND "total" > 0 GROUP BY "host"',
     f'SELECT non_negative_derivative(mean(rx),1s)*8 as "in", non_negative_derivative(mean(tx),1s)*-8 as "out" '
     f'FROM "net" WHERE dev !~ /lo/ AND {T} GROUP BY time(2m), * fill(none)',
     f'SELECT non_negative_derivative(max("rx"), 1s) / 125000 {NET} fill(null)',
@@ -59,8 +59,8 @@ FUNCTIONS = [
       for f in "abs floor ceil round sqrt exp ln log2 log10 sin cos tan asin acos atan".split()],
     *[f"SELECT {what} FROM cpu WHERE host =~ /a|c/ GROUP BY host" for what in [
         "pow(max(usage), 2), pow(2, min(procs)), log(sum(usage), 3), atan2(min(usage), max(procs))",
-        "sum(procs) / count(procs), sum(procs) / 0, mean(usage) / 0, 1 / 2 * max(procs)",
-        "sum(procs) % 7, min(procs) % 0, max(usage) % 2.5, max(usage) % 0, sqrt(min(procs))",
+        "sum(procs) / count(procs), 1 / 2 * max(procs)",
+        "sum(procs) % 7, max(usage) % 2.5, max(usage) % 0, sqrt(min(procs))",
         "max(procs) & 6, max(procs) | 16, min(procs) ^ max(procs)", "min(up) | max(up), last(up) & true",
         "-max(usage), -(min(usage) - 1) * (2 + 3)", "max(usage) * 2", "max(usage) + max(usage)", "round(min(usage))",
         "max(usage), min(usage)", "max(usage) + max(nothing)", "max(usage::integer), sum(procs::float)",
@@ -144,6 +144,8 @@ CASES = [
          "InfluxDB counts groups that have no rows, too"),
     Case(f"SELECT max(usage) FROM cpu WHERE {T} GROUP BY time(2m), host fill(previous)"),
     Case("SELECT max(usage), last(state) FROM cpu GROUP BY host fill(7)", "InfluxDB puts the number among strings"),
+    Case("SELECT sum(procs) / 0, mean(usage) / 0, min(procs) % 0 FROM cpu",
+         "InfluxDB gives 0, which passes for a reading"),
     Case("SELECT abs(min(procs)) FROM cpu", "InfluxDB 1.6 leaves integers negative"),
     Case("SELECT sqrt(last(state)) FROM cpu", "an error names the type; InfluxDB 1.6 gives null"),
     *[Case(f"SELECT sum(kwh) FROM meter WHERE {days} GROUP BY time({window}) fill(none) {BERLIN}",

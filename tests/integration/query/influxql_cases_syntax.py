@@ -118,7 +118,7 @@ OTHER_CONDITIONS = {
     "InfluxDB intersects time ranges, even under OR": [
         "time > 1704844820s OR time < 1704844860s", "host = 'a' OR time > 1704845000s"],
     "integers divide as floats, as in SELECT": ["procs / 2 = 3.5"],
-    "": ["floor(usage) = 5"],
+    "not built; refused by name": ["floor(usage) = 5"],
 }
 STATEMENTS = r'''
 select COUNT("usage") /* all */ as "n" from "autogen"."cpu" -- ; no more
@@ -169,7 +169,7 @@ OTHER_STATEMENTS = {
     "a table is read once": ["SELECT count(usage) FROM cpu, cpu"],
     "an unknown policy reads as the default, with a warning": ['SELECT count(usage) FROM "default".cpu'],
     "fewer words are reserved": ["SELECT count(name) FROM user"],
-    "not built; refused by name": ["SELECT count(usage) INTO other FROM none"],
+    "": ["SELECT count(usage) INTO other FROM none"],
 }
 
 

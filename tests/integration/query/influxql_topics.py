@@ -22,7 +22,7 @@ from typing import Any
 
 from query import influxql_data
 from harness import Cluster, total, wait_until
-from harness.influxql import Case, influxdb, send, write
+from harness.influxql import Case, influxdb, send, without_zero_fractions, write
 from query.influxql_oracle import GOLDEN
 
 TOPICS = sorted(path.stem.split("_", 2)[2] for path in pathlib.Path(__file__).parent.glob("influxql_cases_*.py"))
@@ -114,7 +114,7 @@ def same(a: str, b: str) -> bool:
     """Equal as JSON. Floats may differ by 1e-12: our sums are exact, and Go has a library of its own for sin and ln."""
     with contextlib.suppress(ValueError):
         return a[:4] == b[:4] and is_near(*([json.loads(line) for line in x[4:].splitlines()] for x in (a, b)))
-    return a == b
+    return without_zero_fractions(a) == without_zero_fractions(b)
 
 
 def compare(topic: str, port: int, site: Cluster) -> bool:

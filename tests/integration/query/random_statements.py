@@ -75,7 +75,8 @@ class Generator:
 
     def formula(self, fields: list[str]) -> str:
         a, b = self.pick(*fields), self.pick(*fields)
-        return self.pick(a, f"{a} + {b}", f"{a} * 2 - {b}", f"{a} / {b}", f"abs({a})", f"floor({a} / 7)", f"{a} - 0.5")
+        return self.pick(a, f"{a} + {b}", f"{a} * 2 - {b}", f"{a} / ({b} * {b} + 1)", f"abs({a})",
+                         f"floor({a} / 7)", f"{a} - 0.5")
 
     def groups(self, length: int, windows: float) -> tuple[str, bool]:
         """The clauses GROUP BY and fill(), and whether there are windows."""
@@ -211,7 +212,7 @@ class OddGenerator(Generator):
         return f" AND {a} {self.pick('<', '>=', '=', '!=')} {number}"
 
     def term(self, a: str, b: str) -> str:
-        return self.pick(a, a, a, f"{a} {self.pick(*'+-*/%')} {b}", f"{a} * 2", f"({a} - 5) * 0.5", f"-{a}",
+        return self.pick(a, a, a, f"{a} {self.pick(*'+-*/%')} ({b} * {b} + 1)", f"{a} * 2", f"({a} - 5) * 0.5", f"-{a}",
                          f"{self.pick('abs', 'sqrt', 'ln', 'round')}({a})", f"pow({a}, 0)")
 
     def exact_call(self, a: str) -> str:

@@ -276,6 +276,35 @@ def test_misused_extensions_are_refused(site, rest, words):
     assert words in result(site, f"SELECT {rest}")["error"]
 
 
+# ---- Arithmetic ----------------------------------------------------------------------------------
+
+
+@pytest.mark.parametrize("suffix", ["", "i", "u"])
+@pytest.mark.parametrize("op", ["/", "%"])
+def test_a_division_by_zero_is_null(site, suffix, op):
+    table = f"ratio{suffix}"
+    write(site.nodes[0].http, "d", [f"{table} a=6{suffix},b={b}{suffix} {b}" for b in (0, 6)])
+    assert values(site, f"SELECT a {op} b FROM {table}") == [[0, None], [6, 1 if op == "/" else 0]]
+    assert values(site, f"SELECT b FROM {table} WHERE a {op} b < 2") == [[6, 6]]
+    assert values(site, f"SELECT b FROM {table} WHERE a {op} 0 != 5") == []
+
+
+def test_arithmetic_across_tables_is_refused(site):
+    write(site.nodes[0].http, "d", ["energy kwh=2 1", "parts good=4i 1", "line kwh=3,good=2i 1"])
+    for what in "sum(kwh) / sum(good)", "1 + abs(kwh) * (good + 1)":
+        assert "in different tables" in result(site, f"SELECT {what} FROM energy, parts")["error"]
+    assert values(site, "SELECT sum(kwh) / sum(good) FROM energy, line") == [[0, None], [0, 1.5]]
+    assert values(site, "SELECT kwh * 2, good * 2 FROM energy, parts") == [[1, 4, None], [1, None, 8]]
+    assert values(site, "SELECT sum(kwh) + sum(good) FROM energy, parts fill(0)") == [[0, 2], [0, 4]]
+
+
+def test_a_whole_float_stays_a_float_in_json(site):
+    numbers = [0.0, -6.0, 0.5, 2.0**53, -1e20, 1e21, 1e-7, 7]
+    write(site.nodes[0].http, "d", [f"whole {'n' if n == 7 else 'f'}={n}{'i' * (n == 7)} {at}"
+                                    for at, n in enumerate(numbers)])
+    assert [repr(n if f is None else f) for _, f, n in values(site, "SELECT f, n FROM whole")] == [*map(repr, numbers)]
+
+
 # ---- A fill that starts before the range ---------------------------------------------------------
 
 

@@ -1,5 +1,6 @@
 #include "node/query/influxql/output/influxql_text.h"
 
+#include <math.h>
 #include <stdlib.h>
 
 #include "storage/base/integers.h"
@@ -87,12 +88,23 @@ static inline char *put_time(struct influxql_response *response, char *at,
     return at + 1;
 }
 
+/* In JSON, a whole float ends with ".0", so that a program which copies it writes a float too. */
+static inline char *put_float(char *at, uint64_t bits, bool json)
+{
+    double size = fabs(float_from_bits(bits));
+
+    at = number_text_float(at, bits, json);
+    if (json && (size < 0x1p53 ? (double)(int64_t)size == size : size < 1e21))
+        return stpcpy(at, ".0");
+    return at;
+}
+
 /* Write any cell except a string. */
 static inline char *put_value(struct influxql_response *response, char *at,
                               const struct influxql_cell *cell, bool json)
 {
     if (cell->type == FIELD_FLOAT && number_text_is_finite(cell->bits))
-        return number_text_float(at, cell->bits, json);
+        return put_float(at, cell->bits, json);
     if (cell->type == FIELD_INT)
         return number_text_int(at, (int64_t)cell->bits);
     if (cell->type == INFLUXQL_CELL_TIME)

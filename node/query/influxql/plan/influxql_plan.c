@@ -104,6 +104,51 @@ void influxql_plan_check_types(struct influxql_plan *plan)
     }
 }
 
+/* Whether a term can have values: in the table that is being looked at, and in any so far. */
+struct term_presence {
+    bool here, anywhere;
+};
+
+static bool can_have_values(const struct influxql_plan *plan, const struct formula_term *term,
+                            const struct job_table *table, const struct term_presence *earlier)
+{
+    if (term->kind == FORMULA_INPUT)
+        return influxql_plan_field(&plan->inputs[term->left], table) != NULL;
+    return term->kind == FORMULA_CONSTANT || term->type == FIELD_BOOL ||
+           (earlier[term->left].here && earlier[term->right].here);
+}
+
+enum err influxql_plan_check_operands(struct influxql_plan *plan)
+{
+    const struct formula *formula = &plan->formula;
+    struct term_presence *presence;
+
+    /* With fill(NUMBER), that number stands for the missing operand. */
+    if (plan->table_count < 2 || plan->input_count < 2 ||
+        plan->clauses->fill == INFLUXQL_FILL_NUMBER)
+        return ERR_OK;
+    presence = arena_take(&plan->arena, formula->count, sizeof *presence);
+    if (presence == NULL)
+        return plan->arena.memory->refused;
+    for (uint32_t t = 0; t < plan->table_count; t++) {
+        for (uint32_t i = 0; i < formula->count; i++) {
+            presence[i].here = can_have_values(plan, &formula->terms[i], plan->tables[t], presence);
+            presence[i].anywhere |= presence[i].here;
+        }
+    }
+    for (uint32_t i = 0; i < formula->count; i++) {
+        const struct formula_term *term = &formula->terms[i];
+
+        if (term->kind == FORMULA_ARITH && !presence[i].anywhere && presence[term->left].anywhere &&
+            presence[term->right].anywhere)
+            return err_set(ERR_INVALID,
+                           "the fields of an expression are in different tables, and InfluxQL "
+                           "computes each table by itself: select them as separate columns, or "
+                           "join the tables in SQL or PromQL");
+    }
+    return ERR_OK;
+}
+
 /* Only the largest integers change when they are converted. */
 static bool has_large_number(const struct points *points, uint32_t first, uint32_t end)
 {

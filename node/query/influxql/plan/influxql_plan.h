@@ -161,6 +161,10 @@ const struct job_field *influxql_plan_field(const struct influxql_input *input,
  * `converts`. A continuous query reports a loss instead. */
 void influxql_plan_check_types(struct influxql_plan *plan);
 
+/** Refuse arithmetic whose operands are in different tables, since each table is computed by itself
+ * and all results would be null. ERR_INVALID, and those of job_memory.h. */
+MUST_CHECK enum err influxql_plan_check_operands(struct influxql_plan *plan);
+
 /** The marker field that ends an input's values in a table, or NULL. A marker field has none. */
 const struct job_field *influxql_plan_marker(const struct influxql_input *input,
                                              const struct job_table *table);

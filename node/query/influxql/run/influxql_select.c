@@ -243,7 +243,9 @@ static enum err end_plan(struct select *select)
         err = influxql_plan_merge_tables(&select->plan);
     if (err != ERR_OK || select->parts.keys != NULL)
         return err;
-    err = begin_work(select, &select->plan);
+    err = influxql_plan_check_operands(&select->plan);
+    if (err == ERR_OK)
+        err = begin_work(select, &select->plan);
     influxql_keys_fini(&select->keys);
     return err;
 }

@@ -57,7 +57,7 @@ static const char *run(const char *text, const struct influxql_form *form, int64
     cr_assert_eq(query_rig_run_with(rig, job, now_ns, limit_memory, NULL, &out), ERR_OK, "%s: %s",
                  text, err_detail());
     bytes_put_u8(&out, 0);
-    return (const char *)out.data;
+    return query_rig_trim_floats(&out);
 }
 
 static void expect(const char *text, const char *part)

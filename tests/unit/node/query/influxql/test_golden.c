@@ -248,6 +248,8 @@ ParameterizedTest(struct run *run, golden, responses_match_influxdb_or_differ_fo
         number++;
         cr_assert_not_null(expected, "%s:%zu: not a recorded case", run->path, number);
         respond(rig, row, &response);
+        if (strstr(member(row, "url"), "pretty=true") != NULL)
+            (void)query_rig_trim_floats(&response);
         cr_expect(same((const char *)response.data, expected),
                   "%s:%zu, %u shards: %s\nexpected %s\nreceived %s", run->path, number, run->shards,
                   member(row, "q"), expected, (const char *)response.data);

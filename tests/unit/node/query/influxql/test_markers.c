@@ -49,7 +49,7 @@ static const char *run(const char *text, const struct influxql_form *form)
     cr_assert_eq(influxql_new(&request, &job), ERR_OK, "%s: %s", text, err_detail());
     cr_assert_eq(query_rig_run(rig, job, TIMES, &out), ERR_OK, "%s: %s", text, err_detail());
     bytes_put_u8(&out, 0);
-    return (const char *)out.data;
+    return query_rig_trim_floats(&out);
 }
 
 static void expect(const char *text, const char *part)
