@@ -35,8 +35,9 @@ class Lake:
 
     def command(self, *options: Any) -> list[Any]:
         s3 = ["--s3-endpoint", self.endpoint, "--s3-region", "us-east-1"] if self.endpoint else []
-        return [sys.executable, "-m", "millrace.parquet", self.name, "--node", self.nodes, "--db", self.database,
-                "--partition-by", "site", *s3, *options]
+        defaults = {"--node": self.nodes, "--db": self.database, "--partition-by": "site"}
+        kept = [word for option, value in defaults.items() if option not in options for word in (option, value)]
+        return [sys.executable, "-m", "millrace.parquet", self.name, *kept, *s3, *options]
 
     def export(self, *options: Any, code: int = 0, **environment: str) -> str:
         if environment:

@@ -424,6 +424,23 @@ def test_typos_are_named(db, lake):
     assert "written: 1" in lake.export("--partition-by", "plant")
 
 
+def test_no_retention_policy_is_left_out(db, lake):
+    name = lake.database
+    db.write_lines("t,site=a v=1 1")
+    lake.export()
+    db.query(f"CREATE RETENTION POLICY archive ON {name} DURATION INF; SELECT v INTO archive.old FROM t")
+    db.write_lines("t,site=a v=2 2")
+    for tables in [], ["--table", "t", "--table", "old"]:
+        assert f"--db {name}/autogen (the default), --db {name}/archive" in lake.export(*tables, code=1)
+    assert "only once" in lake.export("--db", name, "--db", f"{name}/archive", code=2)
+    _parquet_export.check_policies(db, name, ["t"])
+    lake.database = f"{name}/archive"
+    assert "use the same options" in lake.export(code=1)
+    lake.database = f"{name}/autogen"
+    lake.export()
+    assert lake.rows("v") == [(1,), (2,)]
+
+
 def test_verify_finds_damage_in_any_page(db, lake):
     db.write_lines("t,site=a v=1 1")
     lake.export()

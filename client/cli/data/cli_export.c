@@ -13,6 +13,7 @@
 
 #include "client/cli/common/cli_progress.h"
 #include "client/cli/common/cli_select.h"
+#include "client/cli/data/cli_policies.h"
 #include "client/cli/data/cli_typo.h"
 #include "client/cli/output/cli_file.h"
 #include "client/cli/output/cli_rows.h"
@@ -40,6 +41,9 @@ static const char usage[] =
     "  --again DURATION        retry an unanswered request after this time, on another node if\n"
     "                          possible; the interval doubles with each retry (default: 10s)\n"
     "  --timeout DURATION      fail if no node sends rows for this long (default: 120s)\n"
+    "\n"
+    "An export holds one retention policy. If the database has several, or with --table if\n"
+    "another than the default one has that table, name each in turn with --db DATABASE/POLICY.\n"
     "\n"
     "Rows are ordered by table, series and time. The order of the series can differ between\n"
     "sites, so sort two exports before you compare them. Every row that exists for the whole\n"
@@ -110,6 +114,22 @@ static int open_source(struct export *export)
         return cli_open("export", &export->select.connect, &export->m);
     err = export->backups->open(export->backup, database_of(export), &export->reader);
     return err == ERR_OK ? CLI_OK : failed(export, code_of(err));
+}
+
+static int check_policies(const struct export *export)
+{
+    struct cli_policies policies = {.database = database_of(export), .table = export->select.table};
+    struct millrace_query options = {.consistency = export->query.consistency,
+                                     .timeout_ms = export->query.timeout_ms};
+    enum err err = ERR_OK;
+    int code;
+
+    if (export->backup)
+        export->backups->policies(export->reader, &policies);
+    else
+        err = cli_policies_fetch(&policies, export->m, &options);
+    code = cli_policies_end(&policies);
+    return err == ERR_OK ? code : cli_error("export", CLI_FAILED, "%s", err_detail());
 }
 
 static enum millrace_code query_source(const struct export *export,
@@ -281,6 +301,11 @@ static int export_all(struct export *export)
 
     if (got != MILLRACE_OK)
         return failed(export, got);
+    code = check_policies(export);
+    if (code != CLI_OK) {
+        millrace_result_free(tables);
+        return code;
+    }
     export->continuity.allows_rollback = true;
     if (export->progress)
         cli_progress_start("export", "rows", 0);
@@ -390,6 +415,8 @@ static int check(struct export *export)
         export->printer.tabs = cli_file_ends(export->path, ".tsv");
         export->printer.array = cli_file_ends(export->path, ".json");
     }
+    if (export->printer.verbatim && export->printer.format != CLI_ROW_CSV)
+        return cli_usage("export", "--raw applies only to --format csv");
     query->where = select->where;
     query->where_count = select->conditions.count;
     return cli_select_conditions(select, true);

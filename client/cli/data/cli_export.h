@@ -12,12 +12,15 @@
 #include "client/millrace.h"
 #include "storage/base/err.h"
 
+struct cli_policies;
 struct cli_reader;
 
 struct cli_export_backups {
     /* Open one database or retention policy of a backup. Both texts are borrowed until close(). */
     enum err (*open)(const char *dir, const char *database, struct cli_reader **ret_reader);
     void (*close)(struct cli_reader *reader);
+    /* Like cli_policies_fetch(). */
+    void (*policies)(struct cli_reader *reader, struct cli_policies *policies);
     /* Like millrace_query(), for a list or an aggregate. */
     enum err (*query)(struct cli_reader *reader, const struct millrace_query *query,
                       struct millrace_result **ret_result);

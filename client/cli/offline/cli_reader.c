@@ -19,6 +19,7 @@
 #include <unistd.h>
 
 #include "client/cli/data/cli_export.h"
+#include "client/cli/data/cli_policies.h"
 #include "client/cli/offline/cli_damage.h"
 #include "client/cli/offline/cli_fsck.h"
 #include "client/cli/offline/cli_offline.h"
@@ -229,6 +230,32 @@ static enum err open_backup(const char *dir, const char *database, struct cli_re
     return ERR_OK;
 }
 
+static bool has_table(const struct schema_map *map, struct slice storage, const char *table)
+{
+    char key[KEY_SIZE_MAX];
+    size_t size = key_write_table(storage, slice_from_text(table), key, sizeof key);
+
+    return size > 0 && field_types_table(&map->fields, (struct slice){key, size}) != NULL;
+}
+
+static void list_policies(struct cli_reader *reader, struct cli_policies *policies)
+{
+    const struct schema_map *map = &reader->schema.map;
+    struct slice database = slice_from_text(policies->database);
+
+    for (uint32_t i = 0; i < map->database_count; i++) {
+        const struct schema_database *record = &map->databases[i];
+        struct slice name = slice_from_text(record->name);
+        bool is_first = slice_equal(name, database);
+
+        if (record->dropped || !(is_first || slice_equal(policy_owner(name), database)) ||
+            (policies->table != NULL && !has_table(map, name, policies->table)))
+            continue;
+        cli_policies_add(policies, is_first ? policy_first(&record->policies) : policy_suffix(name),
+                         slice_equal(name, policy_storage_name(&reader->storage)));
+    }
+}
+
 /* ---- Queries ------------------------------------------------------------------------------- */
 
 /* Where the results of all shards go. */
@@ -356,8 +383,11 @@ static enum err scan_backup(struct cli_reader *reader, const struct millrace_que
 
 int cli_reader_export(int argc, char **argv)
 {
-    static const struct cli_export_backups backups = {
-        .open = open_backup, .close = close_backup, .query = query_backup, .scan = scan_backup};
+    static const struct cli_export_backups backups = {.open = open_backup,
+                                                      .close = close_backup,
+                                                      .policies = list_policies,
+                                                      .query = query_backup,
+                                                      .scan = scan_backup};
 
     return cli_export_run(argc, argv, &backups);
 }

@@ -65,6 +65,17 @@ bool policy_find(struct policy_list list, struct slice database, struct slice po
     return true;
 }
 
+bool policy_means_default(struct policy_list list, struct slice database, struct slice policy)
+{
+    struct policy_state state;
+
+    if (policy.size == 0)
+        return true;
+    if (!slice_is(policy, POLICY_AUTOGEN) && !slice_is(policy, POLICY_DEFAULT))
+        return false;
+    return !list.find(&list, database, &state) || !slice_equal(policy_first(&state), policy);
+}
+
 enum err policy_resolve(struct policy_list list, struct slice name,
                         struct policy_storage *ret_storage)
 {

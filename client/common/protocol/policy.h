@@ -28,6 +28,7 @@
 #include "storage/base/types.h"
 
 #define POLICY_AUTOGEN "autogen"
+#define POLICY_DEFAULT "default"
 
 /** What the record of a database says about its policies. A zeroed state has one unnamed policy,
  * which is the default. The slices are borrowed. */
@@ -64,6 +65,11 @@ MUST_CHECK enum err policy_resolve(struct policy_list list, struct slice name,
 /** Find where the rows of a policy are stored. False: the database has no such policy. */
 bool policy_find(struct policy_list list, struct slice database, struct slice policy,
                  struct policy_storage *ret_storage);
+
+/** Whether a name that policy_find() has not found stands for the default policy. Agents send
+ * "autogen", "default" or nothing unless they are configured. A first policy that was dropped
+ * keeps its name from doing so. */
+bool policy_means_default(struct policy_list list, struct slice database, struct slice policy);
 
 /** The name that `name` stands for: that of the audit trail (storage/base/audit_key.h) if it is an
  * alias of that which no database hides, and otherwise itself. */

@@ -19,7 +19,7 @@ from collections.abc import Callable
 
 from . import _native
 from ._client import Client
-from ._errors import DeniedError, Error, LimitError, UnavailableError
+from ._errors import DeniedError, Error, LimitError, NotFoundError, UnavailableError
 from ._parquet_archive import Archive
 from ._parquet_file import Counts, Part, RawColumn
 from ._parquet_layout import (DAY_NS, FLOAT, HOUR_NS, STRING, TAG, Column, ExportError, Partition, Span, State, digest,
@@ -27,6 +27,7 @@ from ._parquet_layout import (DAY_NS, FLOAT, HOUR_NS, STRING, TAG, Column, Expor
 from ._parquet_pruning import Pruning
 from ._parquet_target import COMMIT, STATE, Target
 
+_REFUSED_LOGINS = "_audit/refusals", "_millrace_audit/refusals"
 _UNKNOWN_SIZE = -1  # The database may have a size limit, so it is treated as if it had one.
 _UNITS_NS = {"h": HOUR_NS, "m": 60 * 10**9, "s": 10**9}
 
@@ -95,6 +96,9 @@ def claim(client: Client, target: Target, wanted: State, rebuild: bool) -> None:
                                   "that file, or use a new target")
             return None
         state = State.decode(data)
+        owner, _, policy = wanted.database.rpartition("/")
+        if state.database == owner and _list_policies(client, owner).get(policy):
+            state.database = wanted.database  # The same policy, by its own name.
         if (state.database, state.tag, state.only) != (wanted.database, wanted.tag, wanted.only):
             if state.position is None and not target.files():  # Nothing was exported, as after a typo.
                 return None
@@ -120,11 +124,38 @@ def claim(client: Client, target: Target, wanted: State, rebuild: bool) -> None:
         target.write(STATE, data)
 
 
+def _quote(name: str) -> str:
+    """ON and a policy in FROM take no parameter."""
+    return '"' + name.replace("\\", "\\\\").replace('"', '\\"') + '"'
+
+
+def _list_policies(client: Client, database: str) -> dict[str, bool]:
+    """Return whether each policy is the default. The name of a first policy is not that of a database, and has none."""
+    try:
+        return {row[0]: row[-1] for row in client.query(f"SHOW RETENTION POLICIES ON {_quote(database)}")}
+    except NotFoundError:
+        return {}
+
+
+def check_policies(client: Client, database: str, tables: list[str]) -> None:
+    """Refuse a name that would leave out another policy, or with `tables` another one that has any of them."""
+    def has_tables(policy: str) -> bool:
+        sources = ", ".join(f"{_quote(database)}.{_quote(policy)}.{_quote(table)}" for table in tables)
+        return not tables or any(True for _ in client.query(f"SHOW FIELD KEYS FROM {sources} LIMIT 1"))
+
+    policies = {name: is_default for name, is_default in _list_policies(client, database).items()
+                if name != "_rejected" and f"{database}/{name}" not in _REFUSED_LOGINS}
+    if any(not is_default and has_tables(name) for name, is_default in policies.items()):
+        choices = ", ".join(f"--db {database}/{name}" + " (the default)" * is_default
+                            for name, is_default in policies.items())
+        raise ExportError(f'a target holds one retention policy, and database "{database}" has several: give each a '
+                          f"target of its own, with {choices}. An existing target continues with the default one")
+
+
 def _query_retention(client: Client, database: str) -> tuple[int, int] | None:
     """A client that is limited to some databases may not list them, and InfluxQL tells it only the age."""
     owner, _, policy = database.partition("/")
-    quoted = owner.replace("\\", "\\\\").replace('"', '\\"')  # ON takes no parameter.
-    for name, duration, *_, is_default in client.query(f'SHOW RETENTION POLICIES ON "{quoted}"'):
+    for name, duration, *_, is_default in client.query(f"SHOW RETENTION POLICIES ON {_quote(owner)}"):
         if name == policy if policy else is_default:
             parts = re.findall(r"([\d.]+)([a-zµ]+)", duration)
             return sum(int(float(count) * _UNITS_NS.get(unit, 1)) for count, unit in parts), _UNKNOWN_SIZE

@@ -29,13 +29,27 @@ def _say(text: str) -> None:
           flush=True)
 
 
+class _Once(argparse.Action):
+    """Store the value of an option, unless it has been given before."""
+
+    has_value = False
+
+    def __call__(self, parser: argparse.ArgumentParser, namespace: argparse.Namespace, values: object,
+                 option_string: str | None = None) -> None:
+        if self.has_value:
+            parser.error(f"{option_string} may be given only once")
+        self.has_value = True
+        setattr(namespace, self.dest, values)
+
+
 def _parse(arguments: list[str] | None) -> argparse.Namespace:
     """No message repeats an argument that could be a secret."""
     parser = argparse.ArgumentParser("python3 -m millrace.parquet", description=__doc__, epilog=_EPILOG,
                                      allow_abbrev=False)
+    parser.register("action", None, _Once)
     add = parser.add_argument
     add("target", metavar="DIR_OR_S3_URL", help="a folder, or s3://BUCKET/PREFIX")
-    add("--db", required=True, help="the database, or DATABASE/POLICY")
+    add("--db", required=True, help="the database, or DATABASE/POLICY if it has several retention policies")
     add("--table", action="append", default=[], help="export only this table; may be repeated")
     add("--partition-by", metavar="TAG", default="", help="write separate files for each value of this tag")
     add("--every", metavar="SECONDS", type=float, help="keep running, and pause so long between passes")
@@ -92,10 +106,11 @@ def _connect(options: argparse.Namespace) -> Client:
 
 
 def _run_pass(options: argparse.Namespace, target: "Target", verify: bool) -> int:
-    from ._parquet_export import Pass
+    from ._parquet_export import Pass, check_policies
 
     target.recover()
     with _connect(options) as client:
+        check_policies(client, options.db, options.table)
         report = Pass(client, target).run(verify)
     for text in [*report.failures.values(), *report.warnings, *report.notes]:
         _say(text)
@@ -125,10 +140,11 @@ def _persist(options: argparse.Namespace, work: Callable[[], _T], has_logged_in:
 
 
 def _check_database(options: argparse.Namespace) -> None:
-    from ._parquet_export import read_retention
+    from ._parquet_export import check_policies, read_retention
 
     with _connect(options) as client:
         read_retention(client, options.db)
+        check_policies(client, options.db, options.table)
 
 
 def _claim(options: argparse.Namespace, target: "Target") -> None:

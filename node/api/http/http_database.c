@@ -1,8 +1,8 @@
 /*
  * http_database.c - chooses the database and the retention policy that a write goes to.
  *
- *     db=d&rp=r, bucket=d/r    policy r of d, if it exists and the sender may write to it
- *     otherwise                the default policy of d
+ *     db=d&rp=r, bucket=d/r    policy r of d, which must exist (but see policy_means_default())
+ *     db=d, bucket=d           the default policy of d
  *
  * If the request names no database, d is `default`.
  */
@@ -24,7 +24,15 @@ static enum err check_name(const char *parameter, const char *name)
     return ERR_OK;
 }
 
-enum err http_database_resolve(struct http_conn *conn, const char *policy, char *name)
+static enum err read_name(const struct http_conn *conn, const char *parameter, char *name)
+{
+    if (!http_parameter(conn, parameter, name))
+        return err_set(ERR_INVALID, "parameter %s: %% must be followed by two hex digits",
+                       parameter);
+    return ERR_OK;
+}
+
+static enum err resolve(struct http_conn *conn, const char *policy, char *name)
 {
     const struct http_handlers *handlers = &conn->server->handlers;
     struct policy_request request = {.database = {name, strlen(name)},
@@ -44,25 +52,31 @@ enum err http_database_resolve(struct http_conn *conn, const char *policy, char 
     return err;
 }
 
+enum err http_database_resolve(struct http_conn *conn, char *name)
+{
+    char policy[HTTP_URL_MAX + 1];
+    enum err err = read_name(conn, "rp", policy);
+
+    return err != ERR_OK ? err : resolve(conn, policy, name);
+}
+
 enum err http_database_read(struct http_conn *conn, char *name)
 {
     const char *parameter = conn->write.dialect == HTTP_V2 ? "bucket" : "db";
     char policy[HTTP_URL_MAX + 1], *slash;
-    enum err err;
+    enum err err = read_name(conn, parameter, name);
 
-    if (!http_parameter(conn, parameter, name))
-        return err_set(ERR_INVALID, "parameter %s: %% must be followed by two hex digits",
-                       parameter);
+    if (err != ERR_OK)
+        return err;
     slash = conn->write.dialect == HTTP_V2 ? strchr(name, '/') : NULL;
     if (slash != NULL) {
         *slash = '\0';
         (void)snprintf(policy, sizeof policy, "%s", slash + 1);
-    } else {
-        /* A value that cannot be decoded selects the default policy. */
-        (void)http_parameter(conn, "rp", policy);
     }
     if (name[0] == '\0')
         (void)snprintf(name, HTTP_URL_MAX + 1, "default");
     err = check_name(parameter, name);
-    return err != ERR_OK ? err : http_database_resolve(conn, policy, name);
+    if (err != ERR_OK)
+        return err;
+    return slash != NULL ? resolve(conn, policy, name) : http_database_resolve(conn, name);
 }

@@ -4,7 +4,9 @@
  *     /api/v1/write                      database `default`
  *     /api/v1/write?db=NAME              database NAME
  *     /prometheus/NAME/api/v1/write      database NAME, whatever the parameter says
- *     /api/v1/prom/write?db=NAME&rp=R    as in InfluxDB 1.x; likewise /api/v1/prom/read
+ *     /api/v1/prom/write?db=NAME         as in InfluxDB 1.x; likewise /api/v1/prom/read
+ *
+ * On each of them, the parameter rp selects a retention policy.
  *
  * Statuses are chosen as in http_status.c. They never include 429, because Prometheus would drop
  * its batch. Errors are plain text, since they end up in the senders' logs.
@@ -183,8 +185,7 @@ void http_prometheus_begin_samples(struct http_conn *conn, char database[HTTP_UR
     options->database = database;
     options->allowance = conn->seat;
     options->writer = &conn->writer;
-    err = is_influxdb_path(conn->request.url) ? http_database_read(conn, database)
-                                              : http_database_resolve(conn, "", database);
+    err = http_database_resolve(conn, database);
     if (err == ERR_OK && handlers->check_settings != NULL)
         err = handlers->check_settings(handlers->ctx);
     if (err == ERR_OK)
@@ -244,9 +245,7 @@ static void refuse_read(struct http_conn *conn, enum err err)
 
 static bool decode_policy(const struct http_request *request, char policy[NAME_SIZE_MAX + 1])
 {
-    policy[0] = '\0';
-    return (!is_influxdb_path(request->url) && !http_promql_is_route(request->route)) ||
-           http_form_decode(http_form_find(http_url_form(request), "rp"), policy,
+    return http_form_decode(http_form_find(http_url_form(request), "rp"), policy,
                             NAME_SIZE_MAX + 1);
 }
 

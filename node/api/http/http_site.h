@@ -24,8 +24,8 @@ struct policy_request {
 };
 
 struct http_site {
-    /* Find the storage name, using the default policy in place of an unknown one. ERR_END means to
-     * call again later, and ERR_NOT_FOUND that there is no default. Other errors are transient. */
+    /* Find the storage name. ERR_END means to call again later, and ERR_NOT_FOUND that there is no
+     * such policy, or no default. Other errors are transient. */
     enum err (*find_policy)(void *ctx, const struct policy_request *request,
                             struct policy_storage *ret_storage);
     /* Account for the memory of a request, like memory_hold(). After ERR_BUSY, the request must

@@ -105,7 +105,8 @@ static enum err begin(struct http_conn *conn)
     struct ingest_options options = {.database = database, .writer = &conn->writer};
     enum err err = http_database_read(conn, database);
 
-    if (err == ERR_OK &&
+    /* A client without permission does not learn which policies exist. */
+    if ((err == ERR_OK || err == ERR_NOT_FOUND) &&
         !http_access_allows(conn, ACCESS_WRITER, (struct slice){database, strlen(database)}))
         return ERR_DENIED;
     if (err == ERR_OK)

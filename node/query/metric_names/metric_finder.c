@@ -53,10 +53,11 @@ static enum err find_policy(struct metric_finder *finder, const struct job_schem
     struct policy_storage storage;
     enum err err = ERR_OK;
 
-    if (policy.size == 0)
-        err = policy_resolve(list, database, &storage);
-    else if (!policy_find(list, database, policy, &storage))
-        err = err_set(ERR_NOT_FOUND, "retention policy not found: %s", requested_scope->policy);
+    if (!policy_find(list, database, policy, &storage))
+        err =
+            policy_means_default(list, database, policy)
+                ? policy_resolve(list, database, &storage)
+                : err_set(ERR_NOT_FOUND, "retention policy not found: %s", requested_scope->policy);
     if (err != ERR_OK)
         return err;
     finder->scope = *requested_scope;

@@ -76,7 +76,7 @@ def test_a_new_default_keeps_the_history_and_takes_the_rows_of_every_protocol(si
         do(first, 'CREATE RETENTION POLICY month ON "all" DURATION 30d REPLICATION 1 DEFAULT')
         assert all(policies(node, '"all"')[1][2] for node in site.nodes)
         assert device.write("t v=10i") == [STORED]
-    for value, path in enumerate(["/write?db=all", "/write?db=all&rp=month", "/write?db=all&rp=unknown",
+    for value, path in enumerate(["/write?db=all", "/write?db=all&rp=month", "/write?db=all&rp=default",
                                   "/api/v2/write?bucket=all", "/api/v3/write_lp?db=all"], 11):
         assert site.nodes[value % 3].post(path, f"t,path={value} v={value}i".encode())[0] == 204
     cli(site, "write", "-", "--db", "all", data="t v=16i\n")
@@ -102,12 +102,56 @@ def test_a_new_default_keeps_the_history_and_takes_the_rows_of_every_protocol(si
     assert (values(first, '"all"..t'), values(first, '"all".autogen.t')) == ([], old)
 
 
-def test_a_query_of_an_unknown_policy_is_told(site):
+def test_no_policy_stands_in_for_an_unknown_one(site):
     node = site.nodes[0]
     write(node, "db=told", "t v=1i")
-    for q in "SELECT v FROM told.yearly.t", "SHOW FIELD KEYS ON told FROM yearly.t":
-        assert "retention policy not found: yearly" in run_query(node, q)["messages"][0]["text"]
-    assert "messages" not in run_query(node, "SELECT v FROM told.autogen.t")
+    for path in "/write?db=told&rp=yearly", "/api/v2/write?bucket=told/yearly", "/api/v3/write_lp?db=told&rp=yearly":
+        status, body = node.post(path, b"t v=2i")
+        assert status == 404 and "retention policy not found: yearly" in body
+    assert node.post("/write?db=told&rp=%y", b"t v=2i")[0] == 400
+    assert node.post("/write?db=untold&rp=yearly", b"t v=2i")[0] == 404
+    samples = wire.pack(wire.write_message([(wire.labels("up"), [(NOW * 1000, wire.bits(1))])]))
+    for path in "/api/v1/write?db=told&", "/api/v1/prom/write?db=told&", "/prometheus/told/api/v1/write?":
+        assert wire.send(node.http, path + "rp=yearly", samples).status == 404
+    wait_until(lambda: "retention policy not found: yearly" in site.run("status").stdout, "the status is silent")
+    for q, rp in [("SELECT v FROM yearly.t", ""), ("SHOW FIELD KEYS FROM yearly.t", ""), ("SELECT v FROM t", "yearly"),
+                  ("SELECT v INTO copy FROM autogen.t", "yearly")]:
+        assert "retention policy not found: yearly" in run_query(node, q, "told", rp=rp)["error"]
+    assert (rows(node, "SHOW MEASUREMENTS", "told"), values(node, "told..t")) == ([["t"]], [1])
+
+
+def test_the_names_that_agents_send_by_default_reach_the_default_policy(site):
+    node = site.nodes[0]
+    do(node, "CREATE DATABASE agents WITH DURATION 7d NAME raw")
+    for db in "agents", "fresh":
+        for value, name in enumerate(["autogen", "default", ""]):
+            write(node, f"db={db}&rp={name}", f"t,by=v1 v={value}i")
+            assert node.post(f"/api/v2/write?bucket={db}/{name}", f"t,by=v2 v={value}i".encode())[0] == 204
+        for name in "autogen", "default", "":
+            result = run_query(node, f'SELECT count(v) FROM {db}."{name}".t'.replace('""', ""), rp=name)
+            assert result["series"][0]["values"][0][1] == 6 and "messages" not in result
+            assert "t_v" in node.post(f"/api/v1/query?db={db}&rp={name}&query=t_v[1h]", b"")[1]
+    assert policies(node, "agents") == [("raw", "168h0m0s", True)]
+    do(node, "CREATE RETENTION POLICY r ON fresh DURATION INF DEFAULT; DROP RETENTION POLICY autogen ON fresh")
+    assert "retention policy not found: autogen" in run_query(node, "SELECT v FROM fresh.autogen.t")["error"]
+
+
+def test_an_export_omits_no_policy(site, tmp_path):
+    node = site.nodes[0]
+    do(node, "CREATE DATABASE moved WITH NAME raw; CREATE RETENTION POLICY archive ON moved DURATION INF")
+    write(node, "db=moved", "t v=1i 1\nnew v=2i 2")
+    write(node, "db=moved&rp=archive", "t v=3i 3\nold v=4i 4")
+    cli(site, "backup", tmp_path / "backup")
+    for source in ["--node", site.natives()], ["--backup", tmp_path / "backup"]:
+        def export(*arguments):
+            return subprocess.run([BIN / "millrace", "export", *source, *arguments], capture_output=True, text=True)
+
+        for table in [], ["--table", "t"], ["--table", "old"]:
+            result = export("--db", "moved", *table)
+            assert (result.returncode, result.stdout) == (1, "") and "--db moved/archive" in result.stderr
+        assert export("--db", "moved", "--table", "new").stdout == "new v=2i 2\n"
+        assert export("--db", "moved/raw").stdout == "new v=2i 2\nt v=1i 1\n"
+        assert export("--db", "moved/archive").stdout == "old v=4i 4\nt v=3i 3\n"
 
 
 @pytest.mark.parametrize("number, statement", enumerate([

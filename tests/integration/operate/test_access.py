@@ -646,15 +646,16 @@ def test_query_shows_and_changes_what_a_client_may_and_policies_have_the_rights_
     site.admin("db", "create", "mill/own")
     assert "same permissions" in query("admin", "CREATE RETENTION POLICY r ON mill DURATION INF").text
     assert "own" not in query("miller", "SHOW DATABASES; SHOW RETENTION POLICIES ON mill").text
-    for policy, database in ("r", "mill/r"), ("own", "mill"):
-        assert site.get("miller", f"/write?db=mill&rp={policy}", data=f"{policy} v=4711i")
-        assert "4711" in site.admin("query", "--db", database, "--table", policy, "--format", "csv")
+    for policy in "r", "own":
+        status = site.request("miller", f"/write?db=mill&rp={policy}", data=f"{policy} v=4711i").status
+        assert status == (204 if policy == "r" else 404)
+        assert site.request("miller", f"/write?db=plant&rp={policy}", data=ROW).status == 403
         assert site.run("miller", "write", "-", "--db", f"mill/{policy}", data=ROW) == (policy == "r")
     site.add("guest", "reader", "--db", "mill")
     site.admin("write", "-", "--db", "mill/own", data="secret v=1i\n")
     wait_until(lambda: "4711" in query("guest", "SELECT v FROM mill.r.r").text, "a reader cannot read a policy")
-    assert '[["own"],["pump"],["r"]]' in query("guest", "SHOW MEASUREMENTS ON mill").text
-    assert "[[3]]" in query("guest", "SHOW SERIES CARDINALITY ON mill").text
+    assert '[["pump"],["r"]]' in query("guest", "SHOW MEASUREMENTS ON mill").text
+    assert "[[2]]" in query("guest", "SHOW SERIES CARDINALITY ON mill").text
     for q in "SHOW FIELD KEYS FROM mill.own././", "SELECT v FROM mill.own.secret":
         assert '"name":"secret"' in query("admin", q).text and '"name":"secret"' not in query("guest", q).text
     assert "secret" not in query("guest", "SELECT v FROM mill.own.secrets").text.replace("secrets", "")

@@ -128,7 +128,7 @@ DIFFERENT = {
         "SHOW TAG KEYS FROM cpu WITH KEY =~ /reg/",
     ],
     "the same, with a warning": ["SHOW MEASUREMENTS ON nowhere"],
-    "an unknown policy is the default policy, with a warning": [
+    "the name default stands for the default policy": [
         'SHOW FIELD KEYS FROM "default".net',
         'SHOW TAG KEYS FROM "default"."cpu"',
     ],

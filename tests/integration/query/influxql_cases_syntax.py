@@ -167,7 +167,7 @@ OTHER_STATEMENTS = {
     HINT: ["SELECT count(usage) FROM a.b.c.d", 'from(bucket: "d") |> range(start: -1h)'],
     "the same, without the empty tag": ['SELECT count(usage) FROM cpu GROUP BY "", region'],
     "a table is read once": ["SELECT count(usage) FROM cpu, cpu"],
-    "an unknown policy reads as the default, with a warning": ['SELECT count(usage) FROM "default".cpu'],
+    "the name default stands for the default policy": ['SELECT count(usage) FROM "default".cpu'],
     "fewer words are reserved": ["SELECT count(name) FROM user"],
     "": ["SELECT count(usage) INTO other FROM none"],
 }

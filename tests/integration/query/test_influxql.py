@@ -50,7 +50,7 @@ def test_many_make_one_policy_at_once_and_its_rows_stay_apart(site):
     with concurrent.futures.ThreadPoolExecutor(9) as pool:
         assert list(pool.map(lambda node: run_query(node, q), site.nodes * 3)) == [{"statement_id": 1}] * 9
     paths = ["/write?db=a&rp=r", "/api/v2/write?bucket=a%2Fr", "/api/v3/write_lp?db=a/r&precision=nanosecond",
-             "/write?db=a&rp=autogen", "/write?db=a&rp=other", "/api/v2/write?bucket=a/other"]
+             "/write?db=a&rp=autogen", "/write?db=a&rp=default", "/api/v2/write?bucket=a/default"]
     for value, path in enumerate(paths):
         write(site.nodes[value % 3], path, value)
     assert (values(site, "a/r"), values(site, "a")) == ([0, 1, 2], [3, 4, 5])
@@ -60,17 +60,17 @@ def test_a_node_that_has_missed_the_policy_does_not_write_to_the_database(site):
     late = next(node for node in site.nodes if node.status()["meta_leader"] != node.number)
     other = site.nodes[late.number % 3]
     with contextlib.closing(http.client.HTTPConnection("127.0.0.1", late.http, timeout=TIMEOUT)) as connection:
-        write(late, "/write?db=b&rp=r", 1)
+        write(late, "/write?db=b&rp=default", 1)
         connection.connect()
         late.freeze()
         try:
-            assert "error" not in run_query(other, "CREATE RETENTION POLICY r ON b DURATION INF")
-            connection.request("POST", "/write?db=b&rp=r", b"m v=2i 2")
+            assert "error" not in run_query(other, 'CREATE RETENTION POLICY "default" ON b DURATION INF')
+            connection.request("POST", "/write?db=b&rp=default", b"m v=2i 2")
         finally:
             late.thaw()
         if connection.getresponse().status != 204:
-            write(late, "/write?db=b&rp=r", 2)
-    assert (values(site, "b"), values(site, "b/r")) == ([1], [2])
+            write(late, "/write?db=b&rp=default", 2)
+    assert (values(site, "b"), values(site, "b/default")) == ([1], [2])
 
 
 def test_a_database_with_a_slash_stays_listed_and_outlives_its_namesake(site):

@@ -43,14 +43,14 @@ enum err influxql_from_policy(const struct influxql_job *with, const struct infl
 {
     struct slice d = slice_from_text(or_else(source->database, with->statement->database));
     const struct job_database *database = NULL;
-    bool unknown = false;
+    bool is_alias = false;
     enum err err;
 
     if (d.size == 0)
         return err_set(ERR_INVALID, "database name required");
     err = influxql_site_read(with->site, d, slice_from_text(or_else(source->policy, with->policy)),
-                             &database, &unknown);
-    if (err == ERR_OK && unknown && source->policy[0] != '\0')
+                             &database, &is_alias);
+    if (err == ERR_OK && is_alias && source->policy[0] != '\0')
         return err_set(ERR_NOT_FOUND, "retention policy not found: %s.%s", d.data, source->policy);
     if (err == ERR_OK)
         *ret_database = database;
@@ -158,7 +158,7 @@ static enum err select_policies(struct search *search, const struct influxql_sou
                        slice_from_text(or_else(source->database, with->statement->database)));
     const char *policy = or_else(source->policy, with->policy);
     const struct job_database *database = NULL;
-    bool deletes = with->statement->kind == INFLUXQL_DELETE, unknown = false;
+    bool deletes = with->statement->kind == INFLUXQL_DELETE, is_alias = false;
     enum err err = ERR_OK;
 
     if (with->pin != NULL) {
@@ -168,14 +168,9 @@ static enum err select_policies(struct search *search, const struct influxql_sou
     if (d.size == 0)
         return err_set(ERR_INVALID, "database name required");
     if (influxql_from_names_policy(with, source)) {
-        err = influxql_site_read(site, d, slice_from_text(policy), &database, &unknown);
-        if (err == ERR_OK && unknown && removes_rows(with->statement))
+        err = influxql_site_read(site, d, slice_from_text(policy), &database, &is_alias);
+        if (err == ERR_OK && is_alias && removes_rows(with->statement))
             return err_set(ERR_NOT_FOUND, "retention policy not found: %s", policy);
-        if (err == ERR_OK && unknown)
-            influxql_response_warn(with->response,
-                                   "retention policy not found: %s; showing the default policy, "
-                                   "which also receives the writes to that name",
-                                   policy);
         return err != ERR_OK ? err : select_tables(search, database);
     }
     if (influxql_site_find(site, d) == NULL &&

@@ -4,7 +4,8 @@
  *     cpu    r.cpu    d.r.cpu    d..cpu    /^cp/
  *
  * A database or policy that a source omits comes from ON or from the request. An unknown policy is
- * read as the default one, with a warning, because writes to that name go there too.
+ * an error. The names that stand for the default policy (policy_means_default()) do so only for
+ * reading: a statement that removes rows needs the policy's own name.
  *
  * Thread   The job's.
  */

@@ -150,14 +150,14 @@ static const struct job_table *table_of(const struct influxql_job *with,
         source->database[0] != '\0' ? source->database : with->statement->database;
     const char *policy = source->policy[0] != '\0' ? source->policy : with->policy;
     const struct job_database *found;
-    bool unknown;
+    bool is_alias;
 
     /* An unknown policy may just have been created, so it needs a fresh schema. The exception is
      * "default", which older Grafana panels name and hardly anybody creates. */
     if (source->table->kind != INFLUXQL_NAME ||
         influxql_site_read(with->site, (struct slice){database, strlen(database)},
-                           (struct slice){policy, strlen(policy)}, &found, &unknown) != ERR_OK ||
-        (unknown && strcmp(policy, "default") != 0))
+                           (struct slice){policy, strlen(policy)}, &found, &is_alias) != ERR_OK ||
+        (is_alias && strcmp(policy, "default") != 0))
         return NULL;
     return job_schema_table(with->env->schema, found->info.name.data, source->table->text);
 }

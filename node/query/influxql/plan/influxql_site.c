@@ -25,8 +25,9 @@ const struct job_database *influxql_site_named(const struct influxql_site *site,
 }
 
 enum err influxql_site_read(const struct influxql_site *site, struct slice d, struct slice r,
-                            const struct job_database **ret_database, bool *ret_unknown)
+                            const struct job_database **ret_database, bool *ret_is_alias)
 {
+    struct policy_list list = influxql_site_policies(site);
     const struct job_database *database = influxql_site_named(site, d, r);
     struct policy_storage storage;
     enum err err;
@@ -35,18 +36,21 @@ enum err influxql_site_read(const struct influxql_site *site, struct slice d, st
     if (database != NULL && database->info.name.size > d.size && !database->is_policy &&
         !influxql_site_allows(site, ACCESS_READER, database->info.name))
         database = NULL;
-    *ret_unknown = database == NULL && r.size > 0;
-    if (database == NULL) {
-        err = policy_resolve(influxql_site_policies(site), d, &storage);
-        if (err != ERR_OK && r.size > 0)
-            return err_set(err, "retention policy not found: %.*s", (int)r.size, r.data);
-        if (err != ERR_OK)
-            return err;
-        database = influxql_site_find(site, policy_storage_name(&storage));
+    if (database != NULL) {
+        *ret_database = database;
+        *ret_is_alias = false;
+        return ERR_OK;
     }
-    if (database == NULL)
+    err = policy_resolve(list, d, &storage);
+    if (err == ERR_OK &&
+        (database = influxql_site_find(site, policy_storage_name(&storage))) == NULL)
         return err_set(ERR_NOT_FOUND, "database not found: %.*s", (int)d.size, d.data);
+    if (r.size > 0 && (err != ERR_OK || !policy_means_default(list, d, r)))
+        return err_set(ERR_NOT_FOUND, "retention policy not found: %.*s", (int)r.size, r.data);
+    if (err != ERR_OK)
+        return err;
     *ret_database = database;
+    *ret_is_alias = r.size > 0;
     return ERR_OK;
 }
 

@@ -31,11 +31,11 @@ struct policy_list influxql_site_policies(const struct influxql_site *site);
 /** Find policy r of database d. Returns NULL if there is none. */
 const struct job_database *influxql_site_named(const struct influxql_site *site, struct slice d,
                                                struct slice r);
-/** Find the policy that a query reads: r, or the default if r is empty or unknown. *ret_unknown is
- * set if it is unknown. ERR_NOT_FOUND. */
+/** Find the policy that a query reads: r, or the default if policy_means_default(). *ret_is_alias
+ * is set if r is a name that only stands for the default. ERR_NOT_FOUND. */
 MUST_CHECK enum err influxql_site_read(const struct influxql_site *site, struct slice d,
                                        struct slice r, const struct job_database **ret_database,
-                                       bool *ret_unknown);
+                                       bool *ret_is_alias);
 /** Whether a record is among all the policies that the name d stands for. */
 bool influxql_site_holds(const struct influxql_site *site, struct slice d,
                          const struct job_database *database);

@@ -79,6 +79,17 @@ Test(policy, only_policies_that_exist_are_found)
     cr_assert_not(policy_find(list, text("old"), text(""), &storage));
 }
 
+Test(policy, only_the_names_that_agents_send_stand_for_the_default)
+{
+    cr_assert(policy_means_default(list, text("moved"), text("")));
+    cr_assert(policy_means_default(list, text("moved"), text("autogen")));
+    cr_assert(policy_means_default(list, text("old"), text("default")));
+    cr_assert(policy_means_default(list, text("new"), text("autogen")));
+    cr_assert_not(policy_means_default(list, text("moved"), text("year")));
+    cr_assert_not(policy_means_default(list, text("new"), text("year")));
+    cr_assert_not(policy_means_default(list, text("bare"), text("autogen")), "it was dropped");
+}
+
 Test(policy, a_storage_name_is_no_longer_than_any_other)
 {
     static char name[NAME_SIZE_MAX];
