@@ -3,6 +3,7 @@
 #include <ctype.h>
 #include <errno.h>
 #include <getopt.h>
+#include <limits.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -512,10 +513,14 @@ static int finish(struct plan *plan, int argc, char **argv)
 /* Let the options override what the plan has. Returns -1, or the exit code. */
 static int take_all(struct plan *plan, int argc, char **argv)
 {
-    int option, code;
+    bool given[UCHAR_MAX + 1] = {0};
+    int option, code, at = 0;
 
     optind = 0; /* From the start, also the second time. */
-    while ((option = getopt_long(argc, argv, "h", options, NULL)) != -1) {
+    while ((option = getopt_long(argc, argv, "h", options, &at)) != -1) {
+        if (given[option])
+            return wrong(options[at].name, "", "may be given only once");
+        given[option] = true;
         switch (option) {
         case 'B':
             plan->benchmark = true;

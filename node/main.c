@@ -8,6 +8,7 @@
  *           failed
  */
 #include <getopt.h>
+#include <limits.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -104,9 +105,13 @@ static int parse(int argc, char **argv, struct arguments *arguments)
         {"skip-documents", no_argument, NULL, 'S'},
         {NULL, 0, NULL, 0},
     };
+    bool given[UCHAR_MAX + 1] = {0};
     int option;
 
     while ((option = getopt_long(argc, argv, "c:h", options, NULL)) != -1) {
+        if (given[option] && option != 's')
+            return wrong("only --set may be repeated", "");
+        given[option] = true;
         switch (option) {
         case 'c':
             arguments->config = optarg;
@@ -148,6 +153,8 @@ static int parse(int argc, char **argv, struct arguments *arguments)
         arguments->config = argv[optind++];
     if (optind < argc)
         return wrong("unexpected argument: ", argv[optind]);
+    if (given['e'] + given['k'] + given['p'] > 1)
+        return wrong("--check, --print-config and --explain-change exclude each other", "");
     if ((arguments->config == NULL) == (arguments->dev == NULL))
         return wrong("specify either --config FILE or --dev DIR", "");
     return -1;

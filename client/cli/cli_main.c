@@ -82,19 +82,21 @@ static void help(FILE *out)
 }
 
 /* cli_option_take_login() accepts the login options for every command. */
-static void warn_of_login(const char *command)
+static int check_login(const char *command)
 {
-    static const char names[] = "token tls-ca tls-cert tls-key ";
+    static const char names[] = CLI_LOGIN_NAMES;
     struct slice name = {command, strlen(command)};
 
     if (cell_among(name, "local "))
-        cli_option_ignore(command, names, "a local site has neither TLS nor authentication");
-    else if (cell_among(name, "init "))
-        cli_option_ignore(command, names, "this command uses the admin socket");
-    else if (cell_among(name, "join "))
-        cli_option_ignore(command, names, "the invitation identifies the site and this machine");
-    else if (cell_among(name, "fsck restore "))
-        cli_option_ignore(command, names, "this command does not connect to a node");
+        return cli_option_forbid(command, names, "a local site has neither TLS nor authentication");
+    if (cell_among(name, "init "))
+        return cli_option_forbid(command, names, "this command uses the admin socket");
+    if (cell_among(name, "join "))
+        return cli_option_forbid(command, names,
+                                 "the invitation identifies the site and this machine");
+    if (cell_among(name, "fsck restore "))
+        return cli_option_forbid(command, names, "this command does not connect to a node");
+    return CLI_OK;
 }
 
 /* Run the command argv[0] with its own arguments. -1: there is no such command. */
@@ -109,7 +111,8 @@ static int run(int argc, char **argv)
             snprintf(name, sizeof name, "millrace %s", commands[i].name);
             argv[0] = name;
             code = cli_option_take_login(commands[i].name, &argc, argv);
-            warn_of_login(commands[i].name);
+            if (code == CLI_OK)
+                code = check_login(commands[i].name);
             return cli_end(commands[i].name, code != CLI_OK ? code : commands[i].run(argc, argv));
         }
     }

@@ -3,6 +3,7 @@
  */
 #include <getopt.h>
 #include <inttypes.h>
+#include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -94,9 +95,13 @@ static int parse(int argc, char **argv, struct arguments *arguments)
         {"help", no_argument, NULL, 'h'},
         {NULL, 0, NULL, 0},
     };
+    bool given[UCHAR_MAX + 1] = {0};
     int option;
 
     while ((option = getopt_long(argc, argv, "c:h", options, NULL)) != -1) {
+        if (given[option])
+            return wrong("no option may be repeated", "");
+        given[option] = true;
         switch (option) {
         case 'c':
             arguments->config = optarg;

@@ -42,6 +42,7 @@ from typing import Any, Callable, Iterator, NamedTuple, Optional, Sequence
 from harness import TIMEOUT, Cluster, must, release_ports, reserve_ports, run, spawn, wait_success, wait_until
 from harness.machines import token_in
 from harness.managed import wait_serving
+from harness.programs import overridden
 from peers.figures import Figures, add_json_option
 from peers.servers import ask, short
 from peers.usage import number_in, usage_of
@@ -300,8 +301,9 @@ class Benchmark:
     @contextlib.contextmanager
     def load(self, server: Server, shape: Shape, *flags: object) -> Iterator[Progress]:
         file = server.dir / "summary.json"
-        with spawn(self.options.loadgen, *server.address, *shape.flags.split(), "--series", shape.series, "--duration",
-                   3 * TIMEOUT, "--json", file, *flags, stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
+        words = overridden(*shape.flags.split(), "--series", shape.series, "--duration", 3 * TIMEOUT, "--json", file,
+                           *flags)
+        with spawn(self.options.loadgen, *server.address, *words, stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
                    text=True) as process:
             try:
                 yield Progress(process, file)

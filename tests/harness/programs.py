@@ -40,6 +40,19 @@ def words_of(command: tuple[Any, ...]) -> list[str | bytes]:
     return [word if isinstance(word, bytes) else str(word) for word in command]
 
 
+def overridden(*words: Any) -> list[Any]:
+    """The arguments, with only the last occurrence of each option. An option has at most one value."""
+    groups: dict[object, list[Any]] = {}
+    option = None
+    for at, word in enumerate(words):
+        if str(word).startswith("--"):
+            groups[option := word] = [word]
+        else:
+            groups.setdefault(option or at, []).append(word)
+            option = None
+    return [word for group in groups.values() for word in group]
+
+
 def extended(environment: Optional[dict[str, str]]) -> dict[str, str]:
     return os.environ | SANITIZERS | (environment or {})
 
@@ -119,8 +132,8 @@ class Load(subprocess.Popen):
 
     def __init__(self, *arguments: Any, programs: pathlib.Path = BIN,
                  environment: Optional[dict[str, str]] = None) -> None:
-        super().__init__(words_of((programs / "millrace-loadgen", "--quiet", *arguments)), text=True,
-                         stdout=subprocess.PIPE, stderr=subprocess.STDOUT, env=extended(environment))
+        super().__init__(words_of((programs / "millrace-loadgen", *overridden("--quiet", *arguments))),
+                         text=True, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, env=extended(environment))
 
     def stop(self) -> "Load":
         """End the writes early. The generator still awaits its responses, verifies and reports."""

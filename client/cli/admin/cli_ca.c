@@ -153,6 +153,8 @@ int cli_ca(int argc, char **argv)
     rotates = strcmp(argv[0], "rotate") == 0;
     if (rotates && browser)
         return cli_usage("ca", "--browser is an option of show");
+    if (!rotates && yes)
+        return cli_usage("ca", "--yes is an option of rotate");
     code = cli_open("ca", &common.connect, &m);
     if (code != CLI_OK)
         return code;

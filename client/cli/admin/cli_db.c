@@ -601,6 +601,10 @@ static int check(const struct arguments *arguments)
         return cli_usage("db", "unexpected argument \"%s\"", arguments->name);
     if (arguments->if_not_exists && strcmp(arguments->verb, "create") != 0)
         return cli_usage("db", "--if-not-exists applies only to create");
+    if (arguments->yes && !alters && strcmp(arguments->verb, "drop") != 0)
+        return cli_usage("db", "--yes applies only to alter and drop");
+    if (arguments->json && !lists)
+        return cli_usage("db", "--json applies only to list");
     if (alters && !sets)
         return cli_usage("db", "alter requires --retention, --retention-bytes or --series-max");
     if (sets && !alters && strcmp(arguments->verb, "create") != 0)

@@ -258,7 +258,6 @@ int cli_invite_command(int argc, char **argv)
         code = cli_open("cluster", &arguments.common.connect, &m);
     if (code != CLI_OK)
         return code;
-    cli_option_single("cluster", "client role host cancel ");
     code = arguments.list || arguments.cancel != NULL ? list_or_cancel(m, &arguments)
                                                       : create(m, &arguments);
     millrace_close(m);

@@ -779,17 +779,19 @@ static int parse_action(int argc, char **argv, struct arguments *arguments)
     }
     if (at < argc)
         return cli_usage("local", "unexpected argument \"%s\"", argv[at]);
-    if (strcmp(arguments->action, "add") != 0)
-        cli_option_ignore("local", "zone arbiter ", "it applies only to millrace local add");
-    else if (strlen(arguments->zone) >= SITE_ZONE_MAX)
+    if (strcmp(arguments->action, "add") != 0 &&
+        cli_option_forbid("local", "zone arbiter ", "it is for millrace local add") != CLI_OK)
+        return CLI_USAGE;
+    if (strlen(arguments->zone) >= SITE_ZONE_MAX)
         return cli_usage("local", "--zone: at most %d bytes are allowed", SITE_ZONE_MAX - 1);
     if (strcmp(arguments->action, "up") != 0)
-        cli_option_ignore("local", "nodes base-port mqtt-port mqtt-host shards workers foreground ",
-                          "it applies only to millrace local up");
-    else if (arguments->nodes > 0 && arguments->nodes % 2 == 0)
+        return cli_option_forbid("local",
+                                 "nodes base-port mqtt-port mqtt-host shards workers foreground ",
+                                 "it is for millrace local up");
+    if (arguments->nodes > 0 && arguments->nodes % 2 == 0)
         return cli_usage("local", "--nodes %" PRIu64 ": the number of nodes must be odd",
                          arguments->nodes);
-    else if (arguments->mqtt_host != NULL && !is_ip_address(arguments->mqtt_host))
+    if (arguments->mqtt_host != NULL && !is_ip_address(arguments->mqtt_host))
         return cli_usage("local", "--mqtt-host %s: expected an IP address, such as 0.0.0.0",
                          arguments->mqtt_host);
     return CLI_OK;

@@ -100,7 +100,6 @@ static int replay(int argc, char **argv)
         code = cli_time_option("mqtt", "to", to, clk_wall_ns(), &replay.to_ns);
     if (code != CLI_OK)
         return code;
-    cli_option_single("mqtt", "db topic ");
     if (argc != 1)
         return cli_usage("mqtt", "replay takes no operand; select messages with --topic");
     if (replay.from_ns >= replay.to_ns)
@@ -132,11 +131,12 @@ static int try_or_status(int argc, char **argv)
     if (negative != NULL)
         *negative = '-';
     if (argc == 1 && strcmp(argv[0], "status") == 0) {
-        cli_option_ignore("mqtt", "config hex arrival identifier ", "it is an option of try");
-        return cli_mqtt_status(&connect, json);
+        code = cli_option_forbid("mqtt", "config hex arrival identifier ", "it is for try");
+        return code != CLI_OK ? code : cli_mqtt_status(&connect, json);
     }
-    cli_option_ignore("mqtt", "db ", "the rules choose the database");
-    cli_option_ignore("mqtt", "node json ", "it is an option of status");
+    if (cli_option_forbid("mqtt", "db ", "the rules choose the database") != CLI_OK ||
+        cli_option_forbid("mqtt", "node json ", "it is for status") != CLI_OK)
+        return CLI_USAGE;
     if (argc > 3 && strcmp(argv[0], "try") == 0)
         return cli_usage("mqtt", "expected try TOPIC PAYLOAD; put each of them in single quotes");
     if (arrival != NULL && (code = cli_time_option("mqtt", "arrival", arrival, clk_wall_ns(),

@@ -328,8 +328,8 @@ static int run_words(const struct arguments *arguments, int count, char **words)
         return cli_usage("role", "--existing applies only to enroll");
     if (order.op != ACCESS_ENROLL && arguments->lifetime_ns != 0)
         return cli_usage("role", "--expires applies only to enroll and to millrace token add");
-    if (order.op == ACCESS_ENROLL && arguments->json)
-        return cli_usage("role", "--json applies only to list; enroll prints CSV");
+    if (order.op != ACCESS_PAGE && arguments->json)
+        return cli_usage("role", "--json applies only to list");
     if (arguments->tag != NULL) {
         struct tag tag;
 
@@ -377,7 +377,7 @@ int cli_role(int argc, char **argv)
     struct arguments arguments = {.connect = {.timeout_ms = 10000}};
     const struct cli_option options[] = {
         CLI_NODE_OPTION(&arguments.connect),
-        {"db", .parse = parse_database, .ctx = &arguments.databases},
+        {"db", .parse = parse_database, .repeats = true, .ctx = &arguments.databases},
         {"tag", .text = &arguments.tag},
         {"rows-per-second", .parse = parse_limit, .ctx = &arguments.limits[ACCESS_ROWS]},
         {"bytes-per-second", .parse = parse_limit, .ctx = &arguments.limits[ACCESS_BYTES]},

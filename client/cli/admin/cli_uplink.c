@@ -14,6 +14,7 @@
 #include "client/cli/common/cli_size.h"
 #include "client/cli/common/cli_time.h"
 #include "client/cli/output/cli_table.h"
+#include "client/cli/read/cell.h"
 #include "client/common/monitoring/mark_status.h"
 #include "client/lib/client_policy.h"
 #include "client/lib/mark_call.h"
@@ -477,6 +478,9 @@ int cli_uplink(int argc, char **argv)
                          "remove NAME; or at a center, invite NAME, accept ID or dismiss ID");
     if (command.shared && strcmp(verb, "accept") != 0)
         return cli_usage("uplink", "--shared does not apply to %s", verb);
+    if (cell_among(slice_from_text(verb), "remove accept dismiss ") &&
+        cli_option_forbid("uplink", "db ", "the name alone selects what is changed") != CLI_OK)
+        return CLI_USAGE;
     if (strcmp(verb, "resend") == 0)
         code = read_range(&command, from, to, all);
     else if (cli_option_given("from to all repair ") != NULL)

@@ -117,7 +117,6 @@ int cli_uplink_invite(int argc, char **argv)
         code = cli_open("uplink", &arguments.connect, &m);
     if (code != CLI_OK)
         return code;
-    cli_option_single("uplink", "into host ");
     code = invite(m, &arguments);
     millrace_close(m);
     return code;

@@ -22,55 +22,54 @@ static const char *parsing; /* The name of the command, for messages. */
 
 /* ---- Which options were given -------------------------------------------------------------- */
 
-static struct given {
-    struct slice name;
-    size_t position; /* The position of its last occurrence among all options. */
-    bool repeated;
-} given[OPTIONS_MAX];
+static const char *given[OPTIONS_MAX]; /* Their names, in the order of their first use. */
 static size_t given_count;
 
-static void record(const char *name)
+static int record(const char *command, const char *name, bool repeats)
 {
-    static size_t position;
-    struct slice text = {name, strlen(name)};
-    size_t i = 0;
+    for (size_t i = 0; i < given_count; i++) {
+        if (strcmp(given[i], name) == 0)
+            return repeats ? CLI_OK : cli_usage(command, "--%s may be given only once", name);
+    }
+    CHECK(given_count < OPTIONS_MAX);
+    given[given_count++] = name;
+    return CLI_OK;
+}
 
-    while (i < given_count && !slice_equal(given[i].name, text))
-        i++;
-    CHECK(i < OPTIONS_MAX);
-    given[i] = (struct given){text, position++, .repeated = i < given_count};
-    given_count += i == given_count;
+/* The position of the first of `names` at or after `at`, or given_count. */
+static size_t find_given(const char *names, size_t at)
+{
+    while (at < given_count && !cell_among(slice_from_text(given[at]), names))
+        at++;
+    return at;
 }
 
 const char *cli_option_given(const char *names)
 {
-    const struct given *last = NULL;
+    size_t at = find_given(names, 0);
 
-    for (size_t i = 0; i < given_count; i++)
-        if (cell_among(given[i].name, names) &&
-            (last == NULL || given[i].position > last->position))
-            last = &given[i];
-    return last != NULL ? last->name.data : NULL;
+    return at < given_count ? given[at] : NULL;
 }
 
-static void warn_ignored(const char *command, const char *name, const char *reason)
+static int forbid(const char *command, const char *name, const char *reason)
 {
-    cli_error(command, 0, "warning: --%s is ignored: %s", name, reason);
+    return cli_usage(command, "--%s does not apply: %s", name, reason);
 }
 
-void cli_option_ignore(const char *command, const char *names, const char *reason)
+int cli_option_forbid(const char *command, const char *names, const char *reason)
 {
-    for (size_t i = 0; i < given_count; i++)
-        if (cell_among(given[i].name, names))
-            warn_ignored(command, given[i].name.data, reason);
+    const char *name = cli_option_given(names);
+
+    return name != NULL ? forbid(command, name, reason) : CLI_OK;
 }
 
-void cli_option_single(const char *command, const char *names)
+int cli_option_exclude(const char *command, const char *names)
 {
-    for (size_t i = 0; i < given_count; i++)
-        if (given[i].repeated && cell_among(given[i].name, names))
-            cli_error(command, 0, "warning: --%s was given more than once; only the last is used",
-                      given[i].name.data);
+    size_t first = find_given(names, 0), second = find_given(names, first + 1);
+
+    if (second >= given_count)
+        return CLI_OK;
+    return cli_usage(command, "--%s cannot be combined with --%s", given[first], given[second]);
 }
 
 /* ---- Credentials --------------------------------------------------------------------------- */
@@ -117,7 +116,8 @@ int cli_option_take_login(const char *command, int *argc, char **argv)
         }
         if (value == NULL && i + 1 == count)
             return cli_usage(command, "%s requires a value", logins[l].option);
-        record(logins[l].option + strlen("--"));
+        if (record(command, logins[l].option + strlen("--"), false) != CLI_OK)
+            return CLI_USAGE;
         if (setenv(logins[l].variable, value != NULL ? value : argv[++i], 1) != 0)
             return cli_error(command, CLI_FAILED, "out of memory");
     }
@@ -170,8 +170,8 @@ static int store(const struct cli_option *option, char *value)
     } else if (option->list != NULL) {
         if (!cli_list_add(option->list, value))
             return cli_option_refuse(option, value, "expected a comma-separated list of names");
-    } else if (option->ignored != NULL) {
-        warn_ignored(parsing, option->name, option->ignored);
+    } else if (option->forbidden != NULL) {
+        return forbid(parsing, option->name, option->forbidden);
     } else {
         return option->parse(option, value);
     }
@@ -252,6 +252,7 @@ int cli_option_parse(const char *command, const char *usage, const struct cli_op
     table[count] = (struct option){"help", no_argument, NULL, 'h'};
     parsing = command;
     while ((found = getopt_long(*argc, *argv, "h", table, NULL)) != -1) {
+        const struct cli_option *option;
         int code;
 
         if (found == 'h') {
@@ -260,8 +261,10 @@ int cli_option_parse(const char *command, const char *usage, const struct cli_op
         }
         if (found < FIRST_CODE)
             return CLI_USAGE; /* getopt_long() has printed the error. */
-        record(options[found - FIRST_CODE].name);
-        code = store(&options[found - FIRST_CODE], optarg);
+        option = &options[found - FIRST_CODE];
+        code = record(command, option->name, option->repeats || option->list != NULL);
+        if (code == CLI_OK)
+            code = store(option, optarg);
         if (code != CLI_OK)
             return code;
     }

@@ -16,8 +16,9 @@
  *
  * A duration is a number of seconds, such as 30, or has units, such as 30s or 1h30m.
  *
- * An option that has no effect is accepted with a warning. Existing scripts pass such options, but
- * none must look as if it restricted the command, as --db does in `token add`.
+ * Every option that is given takes effect, or is a usage error. So only one whose values add up may
+ * be repeated, and a command refuses those that do not apply to what it does. The environment and
+ * client.conf supply only defaults, which an option overrides.
  *
  * Owner     Values point into argv.
  * Thread    The main thread. A process parses the options of one command.
@@ -29,6 +30,7 @@
 #include <stdint.h>
 
 #include "client/cli/common/cli_list.h"
+#include "storage/base/attrs.h"
 
 struct cli_option {
     const char *name; /* Without the dashes. NULL ends the table. */
@@ -41,23 +43,24 @@ struct cli_option {
     int64_t
         *duration_ns; /* At least `min`; at most `max` unless that is 0. Requires `complaint`. */
     struct cli_list *list; /* Comma-separated names, which are appended. */
-    const char *ignored;   /* The reason why the option has no effect. */
+    const char *forbidden; /* The reason why the option does not apply to this command. */
     /* Any other syntax. It stores the value through option->ctx, and returns an exit code. */
     int (*parse)(const struct cli_option *option, char *value);
 
+    bool repeats; /* `parse` adds each value to the earlier ones. A `list` always does. */
     void *ctx;
     uint64_t min, max;
     const char *complaint; /* Replaces the standard explanation of an invalid value. */
 };
 
 /* Rows for commands that connect, which fill in a struct millrace_options. Commands that apply to
- * the whole site ignore --db for the given reason. */
+ * the whole site refuse --db for the given reason. */
 /* clang-format off */
 #define CLI_NODE_OPTION(connect) {"node", .text = &(connect)->nodes, .ctx = (connect)}
 #define CLI_CONNECT_OPTIONS(connect) \
     CLI_NODE_OPTION(connect), {"db", .text = &(connect)->database, .ctx = (connect)}
 #define CLI_SITE_OPTIONS(connect, reason) \
-    CLI_NODE_OPTION(connect), {"db", .ignored = (reason)}
+    CLI_NODE_OPTION(connect), {"db", .forbidden = (reason)}
 /* clang-format on */
 
 #define CLI_CONNECT_HELP \
@@ -95,11 +98,13 @@ int cli_option_refuse(const struct cli_option *option, const char *value, const 
 
 /* In the lists below, a space follows each name: "db table ". */
 
-/** Return the one of `names` that was given last, or NULL if none was given. */
+#define CLI_LOGIN_NAMES "token tls-ca tls-cert tls-key "
+
+/** Return the one of `names` that was given first, or NULL if none was given. */
 const char *cli_option_given(const char *names);
-/** Warn about each of `names` that was given. */
-void cli_option_ignore(const char *command, const char *names, const char *reason);
-/** Warn about each of `names` that was given more than once, since only its last value is used. */
-void cli_option_single(const char *command, const char *names);
+/** Report a usage error if one of `names`, which do not apply, was given. Returns an exit code. */
+MUST_CHECK int cli_option_forbid(const char *command, const char *names, const char *reason);
+/** Report a usage error if two of `names` were given. Returns an exit code. */
+MUST_CHECK int cli_option_exclude(const char *command, const char *names);
 
 #endif

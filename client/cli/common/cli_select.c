@@ -52,7 +52,6 @@ int cli_select_to(const struct cli_option *option, char *value)
 
 int cli_select_conditions(struct cli_select *select, bool patterns)
 {
-    cli_option_single(select->command, "db table from to ");
     for (size_t i = 0; i < select->conditions.count; i++) {
         /* The items point into argv, which may be changed. */
         char *item = (char *)(uintptr_t)select->conditions.items[i];

@@ -26,7 +26,7 @@ struct cli_select {
 #define CLI_SELECT_OPTIONS(select)                         \
     CLI_CONNECT_OPTIONS(&(select)->connect),               \
     {"table", .text = &(select)->table},                   \
-    {"where", .parse = cli_select_where, .ctx = (select)}, \
+    {"where", .parse = cli_select_where, .repeats = true, .ctx = (select)}, \
     {"zone", .parse = cli_select_zone, .ctx = (select)},   \
     {"from", .parse = cli_select_from, .ctx = (select)},   \
     {"to", .parse = cli_select_to, .ctx = (select)}

@@ -338,16 +338,6 @@ static int run(const struct cli_select *rows, const struct cli_delete_fields *fi
     return code;
 }
 
-static int parse_field(const struct cli_option *option, char *value)
-{
-    struct cli_delete_fields *fields = option->ctx;
-
-    if (fields->field != NULL)
-        return cli_usage("delete", "--field may be given only once");
-    fields->field = value;
-    return CLI_OK;
-}
-
 static int parse_condition(const struct cli_option *option, char *value)
 {
     return cli_delete_fields_add(option->ctx, value);
@@ -360,8 +350,8 @@ int cli_delete(int argc, char **argv)
     bool all = false, yes = false;
     const struct cli_option options[] = {
         CLI_SELECT_OPTIONS(&rows),
-        {"field", .parse = parse_field, .ctx = &fields},
-        {"if", .parse = parse_condition, .ctx = &fields},
+        {"field", .text = &fields.field},
+        {"if", .parse = parse_condition, .repeats = true, .ctx = &fields},
         {"local", .flag = &fields.is_local},
         {"all", .flag = &all},
         {"yes", .flag = &yes},

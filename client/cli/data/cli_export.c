@@ -407,9 +407,10 @@ static int check(struct export *export)
     query->to_ns = select->has_to ? select->to_ns : INT64_MAX;
     if (query->from_ns >= query->to_ns)
         return cli_usage("export", "--from must be before --to");
-    if (export->backup && cli_option_given("node consistency "))
-        return cli_usage("export",
-                         "--backup reads no site, so it takes no --node or --consistency");
+    if (export->backup &&
+        cli_option_forbid("export", "node consistency again timeout " CLI_LOGIN_NAMES,
+                          "--backup reads no site") != CLI_OK)
+        return CLI_USAGE;
     if (export->path && !cli_option_given("format ") &&
         cli_file_format(export->path, &export->printer.format)) {
         export->printer.tabs = cli_file_ends(export->path, ".tsv");

@@ -192,9 +192,9 @@ int cli_import(int argc, char **argv)
         CLI_STORE_OPTIONS(&store),
         {"format", .parse = parse_format, .ctx = &store.format},
         {"table", .parse = parse_table, .ctx = &store.read},
-        {"tags", .parse = parse_tags, .ctx = &store.read},
+        {"tags", .parse = parse_tags, .repeats = true, .ctx = &store.read},
         {"time", .parse = parse_time, .ctx = &store.read},
-        {"tag", .parse = parse_tag, .ctx = &store.read},
+        {"tag", .parse = parse_tag, .repeats = true, .ctx = &store.read},
         {"omit", .list = &omitted},
         {"time-format", .parse = parse_time_format, .ctx = &store.read},
         {"dry-run", .flag = &store.dry_run},
@@ -205,8 +205,6 @@ int cli_import(int argc, char **argv)
     };
     int code = cli_option_parse("import", usage, options, &argc, &argv);
 
-    if (code != CLI_HELPED)
-        cli_option_single("import", "db table ");
     store.read.omitted = omitted.items;
     store.read.omitted_count = omitted.count;
     store.by_name = !cli_option_given("format ");

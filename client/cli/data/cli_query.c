@@ -87,7 +87,6 @@ static int parse_aggregates(const struct cli_option *option, char *value)
 {
     struct cli_list *list = option->ctx;
 
-    list->count = 0; /* The last --agg counts. */
     if (!cli_list_add(list, value))
         return cli_option_refuse(option, value, "expected a comma-separated list of names");
     return CLI_OK;
@@ -155,6 +154,19 @@ static int check_format(const char *format)
     return CLI_OK;
 }
 
+static int check_output(const char *format)
+{
+    int code = cli_option_exclude("query", "json format ");
+
+    if (code == CLI_OK)
+        code = cli_option_exclude("query", "series labels values ");
+    if (code == CLI_OK && strcmp(format, "plot") != 0)
+        code = cli_option_forbid("query", "width height ", "it is for --format plot");
+    if (code == CLI_OK && strcmp(format, "csv") != 0)
+        code = cli_option_forbid("query", "raw ", "it is for --format csv");
+    return code;
+}
+
 static int check_promql(struct arguments *arguments)
 {
     const struct cli_select *select = &arguments->select;
@@ -218,11 +230,11 @@ static int check(struct arguments *arguments)
         return cli_usage("query", "--from must be before --to");
     if (check_aggregates(&arguments->result_options.aggregates) != CLI_OK)
         return CLI_USAGE;
-    if (query->about != NULL)
-        cli_option_ignore("query", "from to field ",
-                          "series, tags and tag values are listed for all times and fields");
-    if (strcmp(arguments->format, "plot") != 0)
-        cli_option_ignore("query", "width height ", "it applies only to --format plot");
+    if (query->about != NULL &&
+        cli_option_forbid("query", "from to field ",
+                          "series, tags and tag values are listed for all times and fields") !=
+            CLI_OK)
+        return CLI_USAGE;
     query->fields = arguments->fields.items;
     query->field_count = arguments->fields.count;
     query->group_by = arguments->groups.items;
@@ -342,7 +354,7 @@ int cli_query(int argc, char **argv)
     static struct arguments arguments = {.format = "table"};
     struct millrace_query *query = &arguments.query;
     bool last = false, json = false;
-    bool lists; /* It is never read, because only the last of these options counts. */
+    bool lists; /* It is never read, because cli_option_given() tells these options apart. */
     int64_t timeout_ns = 0;
     const struct cli_option options[] = {
         CLI_SELECT_OPTIONS(&arguments.select),
@@ -380,11 +392,12 @@ int cli_query(int argc, char **argv)
     arguments.statements = argc > 0 ? argv[0] : NULL;
     query->last = last;
     query->timeout_ms = (uint32_t)(timeout_ns / NS_PER_MS);
-    /* Of options that contradict each other, the last one counts. */
     query->about = cli_option_given("series labels values ");
-    if (json && strcmp(cli_option_given("json format "), "json") == 0)
+    if (json)
         arguments.format = "json";
-    code = arguments.promql != NULL ? check_promql(&arguments) : check(&arguments);
+    code = check_output(arguments.format);
+    if (code == CLI_OK)
+        code = arguments.promql != NULL ? check_promql(&arguments) : check(&arguments);
     if (code != CLI_OK)
         return code;
     return arguments.statements || arguments.promql ? run_statements(&arguments) : run(&arguments);

@@ -496,21 +496,19 @@ static int preview_source(struct store_run *run, struct source *source)
 
 static int store_source(struct store_run *run, struct source *source)
 {
+    const char *stray = cli_option_given("tag omit zone dates decimal time-format ");
     struct bytes text = {0};
     struct err_note read;
     int code;
 
     err_save(&read, detect_format(run, source, &text));
-    if (run->format == CLI_ROW_LINE && run->read.constant_count + run->read.omitted_count > 0) {
+    if (run->format == CLI_ROW_LINE && stray != NULL) {
         bytes_fini(&text);
         return cli_error(run->options->command, CLI_USAGE,
-                         "%s: --tag and --omit do not apply to line protocol; for other input, "
+                         "%s: --%s does not apply to line protocol; for other input, "
                          "use --format csv or --format jsonl",
-                         run->name);
+                         run->name, stray);
     }
-    if (run->format == CLI_ROW_LINE)
-        cli_option_ignore(run->options->command, "zone dates decimal time-format ",
-                          "it does not apply to line protocol");
     intake_begin(run->intake, run->format == CLI_ROW_JSONL);
     while ((code = store_text(run, &text, read.code != ERR_END)) == CLI_OK && read.code == ERR_OK &&
            !is_hopeless(run)) {

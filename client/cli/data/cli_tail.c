@@ -284,6 +284,8 @@ static int check(struct tail *tail)
         return cli_usage("tail", "--json requires --list; for rows, use --format jsonl");
     if (tail->printer.format == CLI_ROW_CSV && tail->select.table == NULL)
         return cli_usage("tail", "csv can hold only one table: choose it with --table");
+    if (tail->printer.verbatim && tail->printer.format != CLI_ROW_CSV)
+        return cli_usage("tail", "--raw applies only to --format csv");
     if (tail->once && !tail->all && tail->name == NULL)
         return cli_usage("tail", "--once requires --name or --all: it would print nothing");
     return cli_select_conditions(&tail->select, true);
@@ -295,7 +297,7 @@ int cli_tail(int argc, char **argv)
     const struct cli_option options[] = {
         CLI_CONNECT_OPTIONS(&tail.select.connect),
         {"table", .text = &tail.select.table},
-        {"where", .parse = cli_select_where, .ctx = &tail.select},
+        {"where", .parse = cli_select_where, .repeats = true, .ctx = &tail.select},
         {"name", .text = &tail.name},
         {"all", .flag = &tail.all},
         {"once", .flag = &tail.once},

@@ -406,7 +406,7 @@ int cli_backup(int argc, char **argv)
     const struct cli_option options[] = {
         CLI_SITE_OPTIONS(&connect,
                          "a backup contains all databases; millrace export copies a single one"),
-        {"shards", .parse = cli_numbers_parse_shards, .ctx = &backup.shards},
+        {"shards", .parse = cli_numbers_parse_shards, .repeats = true, .ctx = &backup.shards},
         {"local", .flag = &backup.local},
         {"scheduled", .flag = &scheduled},
         {"now", .flag = &now},

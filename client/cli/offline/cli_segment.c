@@ -156,8 +156,9 @@ static int discard(const struct cli_segment_options *options, char **paths, int 
     if (options->database != NULL || options->table != NULL || options->from_ns != INT64_MIN ||
         options->to_ns != INT64_MAX || options->limit != UINT64_MAX || count > 1)
         return cli_usage("segment", "discard gives up all rows of exactly one FILE");
-    cli_option_ignore(options->command, "json zone format raw out ",
-                      "it does not apply to discard");
+    if (cli_option_forbid("segment", "json zone format raw out ", "discard prints no rows") !=
+        CLI_OK)
+        return CLI_USAGE;
     return cli_segment_discard(options, paths[0]);
 }
 
@@ -166,6 +167,18 @@ static int discard(const struct cli_segment_options *options, char **paths, int 
 static int parse_zone(const struct cli_option *option, char *value)
 {
     return zone_set(value) == ERR_OK ? CLI_OK : cli_option_refuse(option, value, err_detail());
+}
+
+static int check_options(const struct cli_segment_options *options, const char *command)
+{
+    if (cli_option_forbid("segment", "yes node " CLI_LOGIN_NAMES, "it is for discard") != CLI_OK)
+        return CLI_USAGE;
+    if (strcmp(command, "info") == 0 || strcmp(command, "verify") == 0)
+        return cli_option_forbid("segment", "db table from to zone limit format raw out ",
+                                 "it is for cat and salvage");
+    if (options->raw && options->format != CLI_ROW_CSV)
+        return cli_usage("segment", "--raw applies only to --format csv");
+    return cli_option_forbid("segment", "json ", "it is for info and verify");
 }
 
 static int run(struct cli_segment_options *options, const char *command, char **paths, int count)
@@ -178,14 +191,8 @@ static int run(struct cli_segment_options *options, const char *command, char **
         return cli_usage("segment", "%s requires a FILE", command);
     if (strcmp(command, "discard") == 0)
         return discard(options, paths, count);
-    cli_option_ignore(name, "yes node token tls-ca tls-cert tls-key ",
-                      "it applies only to discard");
-    if (strcmp(command, "info") == 0 || strcmp(command, "verify") == 0)
-        cli_option_ignore(name, "db table from to zone limit format raw out ",
-                          "it applies only to cat and salvage");
-    else
-        cli_option_ignore(name, "json ", "it applies only to info and verify");
-    cli_option_single(name, "db table from to ");
+    if (check_options(options, command) != CLI_OK)
+        return CLI_USAGE;
     if (strcmp(command, "info") == 0)
         return info(options, paths, count);
     if (strcmp(command, "verify") == 0)

@@ -224,7 +224,6 @@ int cli_config(int argc, char **argv)
 
     if (code != CLI_OK)
         return code;
-    cli_option_single("config", "file ");
     config.count = argc - 1;
     config.words = argv + 1;
     code = run(&config, argc > 0 ? argv[0] : "");

@@ -103,8 +103,8 @@ static int parse(struct request *request, int argc, char **argv)
 {
     const struct cli_option options[] = {
         CLI_CONNECT_OPTIONS(&request->connect),
-        {"command", .parse = pass_to_psql, .ctx = request},
-        {"file", .parse = pass_to_psql, .ctx = request},
+        {"command", .parse = pass_to_psql, .repeats = true, .ctx = request},
+        {"file", .parse = pass_to_psql, .repeats = true, .ctx = request},
         {"dir", .text = &request->dir},
         {"listen", .text = &request->listen},
         {"port", .number = &request->port, .min = 1024, .max = 65535},

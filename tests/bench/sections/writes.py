@@ -13,6 +13,7 @@ from typing import Any
 from bench_ingest import Site
 from bench_mqtt import mosquitto
 from harness import TIMEOUT, must, run, wait_until
+from harness.programs import overridden
 from peers.usage import memory_mib, usage_of
 from queries.servers import Request, Server
 from report_page import (DURING_FAULTS, FAULTS, LINES, MIXED_LOADS, QUIET, SHAPES, SPARSE, TRANSACTIONS, WITH_QUERIES,
@@ -27,8 +28,9 @@ Figures = dict[str, Any]
 def load(plan: Plan, address: Sequence[object], flags: str, seconds: float) -> Figures:
     """The generator's summary. With --verify, its exit code says whether each row was read back exactly once."""
     with tempfile.NamedTemporaryFile("r") as file:
-        print(must(run(plan.programs / "millrace-loadgen", *address, *flags.split(), "--duration", seconds, "--json",
-                       file.name, stderr=subprocess.STDOUT, timeout=seconds + 2 * TIMEOUT)))
+        words = overridden(*address, *flags.split(), "--duration", seconds, "--json", file.name)
+        print(must(run(plan.programs / "millrace-loadgen", *words, stderr=subprocess.STDOUT,
+                       timeout=seconds + 2 * TIMEOUT)))
         summary: Figures = json.load(file)
     assert not summary["errors"], f"{flags}: {summary['errors']}"
     assert not summary.get("verify", {}).get("surplus"), f"{flags}: rows were applied twice"

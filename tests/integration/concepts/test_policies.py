@@ -141,7 +141,7 @@ def test_an_export_omits_no_policy(site, tmp_path):
     do(node, "CREATE DATABASE moved WITH NAME raw; CREATE RETENTION POLICY archive ON moved DURATION INF")
     write(node, "db=moved", "t v=1i 1\nnew v=2i 2")
     write(node, "db=moved&rp=archive", "t v=3i 3\nold v=4i 4")
-    cli(site, "backup", tmp_path / "backup")
+    cli(site, "backup", node.dir, tmp_path / "backup")
     for source in ["--node", site.natives()], ["--backup", tmp_path / "backup"]:
         def export(*arguments):
             return subprocess.run([BIN / "millrace", "export", *source, *arguments], capture_output=True, text=True)

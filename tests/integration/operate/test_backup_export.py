@@ -49,7 +49,7 @@ def test_an_export_of_a_backup_equals_that_of_the_site(make_cluster, tmp_path):
     cases = [["--db", "plant"], ["--db", "plant", "--format", "jsonl"],
              ["--db", "plant", "--table", "tank", "--format", "csv"],
              ["--db", "plant", "--where", "hall=~h[01]", "--from", f"{START + 20}s", "--to", f"{START + 4010}s"],
-             ["--db", "shop"], ["--db", "shop/r1"], ["--db", "shop/autogen"],
+             ["--db", "shop/r2"], ["--db", "shop/r1"], ["--db", "shop/autogen"],
              ["--db", "wide"], ["--db", "wide", "--format", "csv"]]
     live = [must(node.run("export", *case)) for case in cases]
     assert all(live) and len(set(live)) == len(live) and "young" in live[0] and "gone" not in live[0]

@@ -1,4 +1,4 @@
-"""Options that a command ignores, and the checks that commands make before they overwrite or change anything."""
+"""Options that a command refuses, and the checks that commands make before they overwrite or change anything."""
 import fcntl
 import json
 import os
@@ -6,7 +6,7 @@ import stat
 
 import pytest
 
-from harness import millrace, release_ports, reserve_ports
+from harness import BIN, millrace, release_ports, reserve_ports, run
 
 ROW = "t v=1 1\n"
 
@@ -20,32 +20,49 @@ def site(make_shared_cluster):
 
 
 def command(site, *arguments, **options):
-    """The address is in the environment, where a command that has no use for it does not warn."""
+    """The address is in the environment, where a command that has no use for it does not refuse it."""
     return millrace(*arguments, environment={"MILLRACE_NODE": site.natives()}, **options)
 
 
 @pytest.mark.parametrize("line", ["token add press", "cluster finalize", "scrub --no-wait", "doctor TMP",
                                   "status", "backup DATA TMP/copy"])
-def test_commands_for_the_whole_site_warn_about_db_and_do_not_offer_it(site, tmp_path, line):
+def test_commands_for_the_whole_site_refuse_db_and_do_not_offer_it(site, tmp_path, line):
     words = line.replace("TMP", str(tmp_path)).replace("DATA", str(site.nodes[0].dir)).split()
     result = command(site, *words, "--db", "plant")
-    assert "warning: --db is ignored" in result.stderr
-    assert result.returncode == 0 or words[0] == "doctor", result  # Its result depends on the machine.
+    assert result.returncode == 2 and "--db does not apply" in result.stderr
     assert "--db NAME" not in command(site, words[0], "--help").stdout
 
 
 @pytest.mark.parametrize("line, option", [
-    ("local down --dir TMP", "--nodes=1"), ("local up --nodes 2 --dir TMP", "--token=secret"),
+    ("local down --dir TMP", "--nodes=1"), ("local down --dir TMP", "--token=secret"),
     ("fsck TMP", "--tls-ca=ca.crt"), ("segment verify TMP/none", "--table=t"), ("segment cat TMP/none", "--json"),
     ("query --table t --series", "--from=-1h"), ("query --table t", "--width=50"),
     ("node drain --socket TMP/none", "--caught-up"), ("node status --socket TMP/none", "--force"),
-    ("delete --table none --all", "--table=none"),
+    ("delete --table t --from -30m", "--from=-100000d"), ("query --table t --json", "--format=csv"),
+    ("query --table t --series", "--labels"), ("query --table t --agg min", "--agg=max"), ("export", "--raw"),
+    ("db alter default --retention 0", "--retention=1h"), ("uplink remove none", "--db=default"),
     ("export --table t", "--table=t"), ("query --table t --db default", "--db=default")])
-def test_an_option_without_effect_gets_a_warning_and_changes_nothing(site, tmp_path, line, option):
+def test_an_option_without_effect_is_a_usage_error(site, tmp_path, line, option):
     words = line.replace("TMP", str(tmp_path)).split()
     without, given = command(site, *words), command(site, *words, option)
-    assert "warning" not in without.stderr and f"warning: {option.split('=')[0]} " in given.stderr
-    assert (given.returncode, given.stdout) == (without.returncode, without.stdout)
+    assert without.returncode != 2, without
+    assert (given.returncode, given.stdout) == (2, "") and option.split("=")[0] in given.stderr
+
+
+@pytest.mark.parametrize("line", ["millraced --check --config a --config b",
+                                  "millraced --config a --check --print-config",
+                                  "millrace-gateway --check --config a --config b",
+                                  "millrace-loadgen --nodes NODES --db a --db b"])
+def test_the_other_programs_refuse_such_options_too(site, line):
+    program, *words = line.replace("NODES", site.natives()).split()
+    assert run(BIN / program, *words).returncode == 2
+
+
+def test_an_option_overrides_the_environment_and_the_configuration(site, tmp_path):
+    (config := tmp_path / "client.conf").write_text("node = 127.0.0.1:1\ntoken = stale\n")
+    for environment in {"MILLRACE_CONFIG": str(config)}, {"MILLRACE_NODE": "millrace://127.0.0.1:1/other"}:
+        result = millrace("export", "--node", site.natives(), "--db", "default", "--token", "", environment=environment)
+        assert result.stdout == ROW, result
 
 
 def test_role_set_warns_of_a_database_that_does_not_exist(site):

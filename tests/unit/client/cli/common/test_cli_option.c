@@ -120,14 +120,36 @@ Test(cli_option, a_duration_below_the_minimum_gets_the_complaint)
         "millrace try: --every 999ns: expected 1us or more; see millrace try --help\n");
 }
 
-Test(cli_option, remembers_the_order_and_warns_of_options_without_effect)
+Test(cli_option, a_command_can_refuse_options_that_were_given)
 {
-    cr_assert_eq(parse("--limit 1 --json --db d --limit 2"), CLI_OK);
+    cr_assert_eq(parse("--limit 1 --field a --json --field b"), CLI_OK);
     cr_assert_str_eq(cli_option_given("json limit "), "limit");
-    cr_assert_str_eq(cli_option_given("json every "), "json");
     cr_assert_null(cli_option_given("every node "));
-    cli_option_single("try", "json limit ");
+    cr_assert_eq(cli_option_forbid("try", "every node ", "never"), CLI_OK);
+    cr_assert_eq(cli_option_exclude("try", "every node "), CLI_OK);
+    cr_assert_eq(cli_option_exclude("try", "every field "), CLI_OK);
+    cr_assert_eq(cli_option_forbid("try", "every json ", "it is for list"), CLI_USAGE);
+    cr_assert_eq(cli_option_exclude("try", "json limit "), CLI_USAGE);
     cr_assert_stderr_eq_str(
-        "millrace try: warning: --db is ignored: it covers the site\n"
-        "millrace try: warning: --limit was given more than once; only the last is used\n");
+        "millrace try: --json does not apply: it is for list; see millrace try --help\n"
+        "millrace try: --limit cannot be combined with --json; see millrace try --help\n");
+}
+
+Test(cli_option, a_repeated_option_is_a_usage_error_also_if_it_is_abbreviated)
+{
+    cr_assert_eq(parse("--limit 1 --json --lim=2"), CLI_USAGE);
+    cr_assert_stderr_eq_str(
+        "millrace try: --limit may be given only once; see millrace try --help\n");
+}
+
+Test(cli_option, a_repeated_credential_is_a_usage_error)
+{
+    cr_assert_eq(parse("--token a --token=b"), CLI_USAGE);
+}
+
+Test(cli_option, a_command_for_the_whole_site_refuses_a_database)
+{
+    cr_assert_eq(parse("--db d"), CLI_USAGE);
+    cr_assert_stderr_eq_str(
+        "millrace try: --db does not apply: it covers the site; see millrace try --help\n");
 }
