@@ -77,13 +77,28 @@ enum err zone_load_local(const char *tz, const char *system_path, struct time_zo
                    tz != NULL ? "TZ=" : "", tz != NULL ? tz : system_path);
 }
 
+static enum err load_own(struct time_zone *zone)
+{
+    return zone_load_local(getenv("TZ"), "/etc/localtime", zone);
+}
+
+bool zone_local_is_utc(void)
+{
+    struct time_zone own;
+    bool is_utc = load_own(&own) == ERR_OK;
+
+    for (uint32_t i = 0; is_utc && i < own.count; i++)
+        is_utc = own.east_s[i] == 0;
+    return is_utc;
+}
+
 enum err zone_set(const char *name)
 {
     struct time_zone named;
     enum err err = ERR_OK;
 
     if (strcasecmp(name, "local") == 0)
-        err = zone_load_local(getenv("TZ"), "/etc/localtime", &named);
+        err = load_own(&named);
     else if (!zone_load(name, &named))
         err = err_set(ERR_INVALID,
                       "unknown time zone: expected UTC, local, +01:00, or a tzdata name such as "

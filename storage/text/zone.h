@@ -33,6 +33,9 @@ bool zone_load(const char *name, struct time_zone *zone);
 MUST_CHECK enum err zone_load_local(const char *tz, const char *system_path,
                                     struct time_zone *zone);
 
+/** Whether the zone of this machine is known, and has always been UTC. */
+bool zone_local_is_utc(void);
+
 /** Read +01, +0100 or +01:00 at *text, and move past it. False: it is not there. */
 bool zone_take_offset(const char **text, int32_t *ret_east_s);
 

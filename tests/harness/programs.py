@@ -21,6 +21,7 @@ SEED = int(os.environ.get("SEED") or 1)
 SANITIZERS = {"UBSAN_OPTIONS": "halt_on_error=1:exitcode=99",
               "TSAN_OPTIONS": f"halt_on_error=1:exitcode=99:suppressions='{ROOT}/tests/support/tsan_suppressions.txt'",
               "ASAN_OPTIONS": os.environ.get("ASAN_OPTIONS", "") + ":exitcode=99"}
+os.environ["TZ"] = "UTC"  # Elsewhere, an import of times without an offset needs --zone.
 ENVIRONMENT = os.environ | SANITIZERS
 
 

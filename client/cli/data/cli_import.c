@@ -27,7 +27,7 @@ static const char usage[] =
     "  --time-format PATTERN   how to read unusual timestamps, as in '%Y%m%d%H': %Y %y %m %b %d\n"
     "                          %j %H %I %p %M %S %f %z, and %* for text to ignore\n"
     "  --zone ZONE             time zone for timestamps without one: Europe/Berlin, +01:00, local\n"
-    "                          (default: from the title of the time column; otherwise UTC)\n"
+    "                          (required for local times, unless their title has an offset)\n"
     "  --dates dmy|mdy|ymd     how to read 01/02/26 (default: inferred from other dates)\n"
     "  --decimal point|comma   how to read 1,234 and 1.234 (default: inferred from other numbers)\n"
     "  --precision UNIT        unit of numeric timestamps: ns, us, ms, s, m, h (default: ns for\n"
@@ -38,8 +38,7 @@ static const char usage[] =
     "  --json                  print the summary as JSON on standard output\n"
     "\n"
     "Reads files saved by spreadsheets and exports from InfluxDB and VictoriaMetrics, with or\n"
-    "without gzip. Files from Campbell (TOA5) and HOBO loggers are recognized, and need no\n"
-    "options.\n"
+    "without gzip. Files from Campbell (TOA5) and HOBO loggers are recognized.\n"
     "\n"
     "A dump from influx_inspect export keeps its databases and retention policies; --db renames\n"
     "its database if it has only one. Other rows are written to the database given by --db, which\n"
@@ -205,6 +204,7 @@ int cli_import(int argc, char **argv)
     };
     int code = cli_option_parse("import", usage, options, &argc, &argv);
 
+    store.read.has_local_zone = !zone_local_is_utc();
     store.read.omitted = omitted.items;
     store.read.omitted_count = omitted.count;
     store.by_name = !cli_option_given("format ");

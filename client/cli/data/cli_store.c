@@ -743,7 +743,8 @@ int cli_store(const struct cli_store_options *options, char **names, int count)
                                options->dry_run ? count_row : store_row,
                                name_bad,
                                note,
-                               name_lost};
+                               name_lost,
+                               look_up_types};
     int code;
 
     if (run == NULL)

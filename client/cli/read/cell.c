@@ -1,5 +1,6 @@
 #include "client/cli/read/cell.h"
 
+#include <stdio.h>
 #include <strings.h>
 
 #include "client/common/formats/field_fit.h"
@@ -9,7 +10,11 @@
 #define INFINITY_BITS UINT64_C(0x7ff0000000000000)
 #define SIGN_BIT      (UINT64_C(1) << 63)
 
-enum { QUICK_SIZE_MAX = 24 }; /* A longer number may be too long to be read. */
+enum {
+    QUICK_SIZE_MAX = 24, /* A longer number may be too long to be read. */
+    FLOAT_DIGITS = 15,   /* A float holds every integer of this many digits. */
+    GROUPS_MAX = 4,      /* Those of the largest amount without a fraction. */
+};
 
 struct number {
     struct decimal decimal; /* It borrows the cell, or `plain`. */
@@ -137,6 +142,44 @@ static enum cell_look look_quickly(struct slice text)
     return text.data[mark] == '.' ? CELL_POINT : text.data[mark] == ',' ? CELL_COMMA : CELL_TEXT;
 }
 
+enum cell_groups cell_groups(struct slice text)
+{
+    size_t first = skip_digits(text, 0), at = first, count = 1;
+    bool has_triples = true;
+    char mark;
+
+    if (first == 0 || first == text.size)
+        return CELL_UNGROUPED;
+    mark = text.data[first];
+    if (mark != ',' && mark != ' ' && mark != '\'')
+        return CELL_UNGROUPED;
+    for (size_t end; at < text.size && text.data[at] == mark; at = end, count++) {
+        end = skip_digits(text, at + 1);
+        if (end == at + 1)
+            return CELL_UNGROUPED;
+        has_triples &= end == at + 4;
+    }
+    has_triples &= first <= 3 && *text.data != '0';
+    if (at < text.size)
+        return has_triples && (text.data[at] == '.' || text.data[at] == ',') &&
+                       skip_digits(text, at + 1) == text.size
+                   ? CELL_THOUSANDS
+                   : CELL_UNGROUPED;
+    if (mark == ',' && count == 2)
+        return !has_triples ? CELL_UNGROUPED : first == 3 ? CELL_PAIR : CELL_THOUSANDS;
+    if (!has_triples || count > GROUPS_MAX)
+        return CELL_LIST;
+    return first == 3 ? CELL_TRIPLES : CELL_THOUSANDS;
+}
+
+static bool is_dashes(struct slice text)
+{
+    for (size_t i = 0; i < text.size; i++)
+        if (text.data[i] != '-')
+            return false;
+    return true;
+}
+
 enum cell_look cell_look(struct slice text)
 {
     enum cell_look look = look_quickly(text);
@@ -146,6 +189,8 @@ enum cell_look cell_look(struct slice text)
 
     if (look != CELL_TEXT)
         return look;
+    if (cell_groups(text) == CELL_LIST)
+        return CELL_TEXT;
     by_point = read_number(text, '.', &number);
     if (text.size > 0 && (memchr(text.data, '.', text.size) || memchr(text.data, ',', text.size))) {
         /* 192.168.100.200 is not a number, unless its column has other numbers. */
@@ -160,8 +205,37 @@ enum cell_look cell_look(struct slice text)
     /* Sixteen hex digits are more often the address of a device than the bits of a float. */
     if (read_special(text, &bits) && *text.data != '0')
         return CELL_FLOAT;
-    return text.size == 0 || cell_among(text, "n/a na #n/a null none - ") ? CELL_MISSING
-                                                                          : CELL_TEXT;
+    return is_dashes(text) || cell_among(text, "n/a na #n/a null none ") ? CELL_MISSING : CELL_TEXT;
+}
+
+bool cell_is_large(struct slice text)
+{
+    uint64_t bits;
+
+    if (text.size <= FLOAT_DIGITS || cell_look(text) != CELL_WHOLE)
+        return false;
+    return !cell_read(text, FIELD_INT, '.', &bits) ||
+           ((int64_t)bits < 0 ? -bits : bits) > FIELD_FIT_WHOLE_MAX;
+}
+
+bool cell_fits_float(struct slice text)
+{
+    char digits[DECIMAL_SIZE_MAX], printed[DECIMAL_SIZE_MAX + 16];
+    size_t count = 0;
+    uint64_t bits;
+
+    if (text.size > sizeof digits || !cell_read(text, FIELD_FLOAT, '.', &bits))
+        return false;
+    for (size_t i = 0; i < text.size; i++)
+        if (text.data[i] >= (count == 0 ? '1' : '0') && text.data[i] <= '9')
+            digits[count++] = text.data[i];
+    while (count > 0 && digits[count - 1] == '0')
+        count--;
+    if (count <= FLOAT_DIGITS)
+        return true;
+    (void)snprintf(printed, sizeof printed, "%.*e", (int)count - 1,
+                   float_from_bits(bits & ~SIGN_BIT));
+    return *printed == *digits && memcmp(printed + 2, digits + 1, count - 1) == 0;
 }
 
 bool cell_is_error(struct slice text)

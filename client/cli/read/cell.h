@@ -6,8 +6,9 @@
  *     boolean   true, false; where a boolean is wanted also t, f, yes, no, on, off, 1, 0
  *
  * A thousands separator counts only before exactly three digits. A number therefore reveals its own
- * decimal separator, unless it looks like 1,234 or 1.234. Integers are exact, because they never
- * pass through a float.
+ * decimal separator, unless it looks like 1,234 or 1.234. Five groups or more without a fraction
+ * look like a text, since they are more often a list. Integers are exact, because they never pass
+ * through a float.
  *
  * Thread    Any.
  */
@@ -18,7 +19,7 @@
 
 enum cell_look {
     CELL_TEXT,
-    CELL_MISSING, /* n/a, null, #N/A, - */
+    CELL_MISSING, /* n/a, null, #N/A, -, -- */
     CELL_BOOLEAN,
     /* This and all later kinds are numbers. This one has no decimal separator and no exponent. */
     CELL_WHOLE,
@@ -26,6 +27,15 @@ enum cell_look {
     CELL_POINT,  /* It is a number only with a decimal point. */
     CELL_COMMA,  /* It is a number only with a decimal comma. */
     CELL_EITHER, /* It is a number with either, but not the same one. */
+};
+
+/* What the digits of a text show, if commas, spaces or apostrophes divide them. */
+enum cell_groups {
+    CELL_UNGROUPED,
+    CELL_THOUSANDS, /* 1,234,567 and 123 456.7 are written like amounts. */
+    CELL_TRIPLES,   /* 118,119,121 and 101 205 may be amounts or lists. */
+    CELL_PAIR,      /* So may 640,480, unless its comma is a decimal one. */
+    CELL_LIST,      /* 101,99,100 and 12 13 are no numbers. */
 };
 
 /** Whether the text is one of `words`, ignoring case. A space follows each word. */
@@ -36,6 +46,12 @@ struct slice cell_trim(struct slice text);
 /** Whether the text begins with a digit, after any sign and decimal separator. */
 bool cell_has_digit_first(struct slice text);
 enum cell_look cell_look(struct slice text);
+enum cell_groups cell_groups(struct slice text);
+/** Whether the text is a whole number that may be too large for a float, beyond 2^53. */
+bool cell_is_large(struct slice text);
+/** Whether a float keeps all digits of such a number, or it is a float that was printed with zeros
+ * for the digits that do not count. */
+bool cell_fits_float(struct slice text);
 /** Whether a spreadsheet shows the text in place of a value: ####, #N/A, #DIV/0! or #NAME?. */
 bool cell_is_error(struct slice text);
 

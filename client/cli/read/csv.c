@@ -67,37 +67,6 @@ static bool is_quoted(const struct csv *csv, uint32_t at)
     return at < csv->cells.count && csv->cells.quoted[at];
 }
 
-/* Add the tags of a list such as "a=1,b=2". A backslash escapes a comma, a space or an equals
- * sign. */
-static enum err add_tag_list(struct csv *csv, struct draft *draft, struct slice list)
-{
-    enum err err = ERR_OK;
-    char *out;
-
-    bytes_clear(&csv->buffer);
-    out = (char *)bytes_add(&csv->buffer, list.size + 1);
-    if (out == NULL)
-        return err_set(ERR_NO_MEMORY, "tags of %zu bytes", list.size);
-    for (size_t at = 0; at < list.size && err == ERR_OK; at++) {
-        const char *name = out, *value = NULL;
-
-        for (; at < list.size && list.data[at] != ','; at++) {
-            if (list.data[at] == '\\' && at + 1 < list.size && strchr(", =", list.data[at + 1]))
-                *out++ = list.data[++at];
-            else if (list.data[at] == '=' && value == NULL)
-                value = out;
-            else
-                *out++ = list.data[at];
-        }
-        if (value == NULL)
-            return err_set(ERR_INVALID, "column \"tags\" has \"%s\": expected TAG=VALUE,...",
-                           quote(list).text);
-        err = draft_tag(draft, (struct slice){name, (size_t)(value - name)},
-                        (struct slice){value, (size_t)(out - value)});
-    }
-    return err;
-}
-
 static enum err add_cell(struct csv *csv, struct draft *draft, uint32_t at)
 {
     const struct csv_header *header = &csv->header;
@@ -108,9 +77,14 @@ static enum err add_cell(struct csv *csv, struct draft *draft, uint32_t at)
 
     if (value.text.size == 0 && !meant && column->role != CSV_VALUE)
         return ERR_OK;
-    if (value.text.size == 0 && column->type == FIELD_STRING && is_quoted(csv, header->time_at))
-        draft_note(draft, DRAFT_QUOTES, "column \"%s\": \"\" is stored as an empty string",
-                   quote(column->name).text);
+    if (value.text.size == 0 && column->type == FIELD_STRING && header->ours &&
+        is_quoted(csv, header->time_at) && header->titles.quoted[0])
+        return err_set(
+            ERR_CANCELED,
+            "column \"%s\": the file quotes all texts, so \"\" may be an empty string or "
+            "a missing value; import the original export, or remove :string from the "
+            "title to skip such cells",
+            quote(column->name).text);
     switch (column->role) {
     case CSV_OPEN:
         return draft_column(draft, column->name, value);
@@ -122,26 +96,10 @@ static enum err add_cell(struct csv *csv, struct draft *draft, uint32_t at)
         draft->field = text_at(csv, header->field_at);
         return draft_field(draft, draft->field, value);
     case CSV_TAG_LIST:
-        return add_tag_list(csv, draft, value.text);
+        return csv_tags_add(&csv->findings.tags, draft, value.text, &csv->buffer);
     default:
         return ERR_OK;
     }
-}
-
-static enum err check_width(const struct csv *csv, struct draft *draft)
-{
-    uint32_t count = csv->cells.count, wanted = csv->header.count;
-
-    while (count > wanted && csv_cells_at(&csv->cells, count - 1).size == 0)
-        count--;
-    /* A HOBO export may omit the empty cells of its event columns. */
-    if (count > wanted || (count < wanted && draft->logger.kind != LOGGER_HOBO))
-        return err_set(ERR_INVALID, "the row has %s columns than the header, which has %u%s",
-                       count > wanted ? "more" : "fewer", wanted,
-                       count > wanted ? "; quote values that contain the separator" : "");
-    if (csv->cells.count > csv->header.titles.count)
-        draft_note(draft, DRAFT_WIDER, "the row ends with more separators than the header has");
-    return ERR_OK;
 }
 
 /* Undo the escapes of formula.h, if the row is marked as having them. */
@@ -233,7 +191,7 @@ static enum err read_row(struct csv *csv, struct draft *draft)
     struct slice time = text_at(csv, header->time_at);
     char joined[TIME_SIZE_MAX];
     bool is_joined = join_time(csv, draft, joined, &time);
-    enum err err = check_width(csv, draft);
+    enum err err = csv_width_row(&csv->findings.width, draft, header, &csv->cells, csv->is_ended);
 
     if (is_joined != csv->is_joined)
         set_time_title(csv, draft, is_joined);
@@ -390,10 +348,12 @@ static bool is_text(const struct csv *csv, struct slice time)
 /* Whether a record that begins with # is a comment, and not a row whose first cell is invalid. */
 static bool is_comment(const struct csv *csv)
 {
+    struct slice first = csv_cells_at(&csv->cells, 0);
+
     if (csv->cells.count < csv->header.count)
-        return true;
-    return csv->header.time_at == 0 &&
-           !(csv->cells.filled > 1 && cell_is_error(csv_cells_at(&csv->cells, 0)));
+        return first.size < 2 || first.data[1] == ' ' ||
+               !is_like_time(csv_cells_at(&csv->cells, csv->header.time_at));
+    return csv->header.time_at == 0 && !(csv->cells.filled > 1 && cell_is_error(first));
 }
 
 /* Whether a record of words is a row with a bad time, and not the units: it is as wide as the rows,
@@ -536,6 +496,7 @@ enum err csv_read(struct csv *csv, struct draft *draft, struct slice record)
     bool by_cr = record.data[record.size - 1] == '\r';
     enum err err;
 
+    csv->is_ended = by_cr || record.data[record.size - 1] == '\n';
     record.size -= record.data[record.size - 1] == '\n';
     record.size -= record.size > 0 && record.data[record.size - 1] == '\r';
     if (csv_layout_is_empty(record)) {

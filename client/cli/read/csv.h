@@ -14,6 +14,8 @@
 #define CLIENT_CLI_READ_CSV_H
 
 #include "client/cli/read/csv_header.h"
+#include "client/cli/read/csv_tags.h"
+#include "client/cli/read/csv_width.h"
 #include "storage/text/quote.h"
 
 enum csv_state {
@@ -24,10 +26,17 @@ enum csv_state {
     CSV_FAILED, /* An error message from InfluxDB follows. */
 };
 
+/** What the survey decides for all rows of a text. A zeroed struct has seen none. */
+struct csv_findings {
+    struct csv_width width;
+    struct csv_tags tags;
+};
+
 struct csv {
     enum csv_state state;
     char separator;     /* It is 0 until it is known. */
     bool cr_is_text;    /* A carriage return without a line feed does not end a line. */
+    bool is_ended;      /* The record has a line ending. */
     bool amid_rows;     /* The previous record was a row. */
     bool has_rows;      /* A row has followed the last header. */
     bool is_joined;     /* The last row had its time in several columns. */
@@ -38,11 +47,12 @@ struct csv {
     struct csv_cells cells;
     struct bytes buffer; /* Owned: the tags of a list without their escapes, or a header. */
     struct csv_header header;
-    struct csv_layout layout; /* Set by the caller. */
+    struct csv_layout layout;     /* Set by the caller. */
+    struct csv_findings findings; /* Cleared by the caller. */
 };
 
 /** Free all memory, and return to the start of a text, where a zeroed structure is too. The layout
- * is kept. */
+ * and the findings are kept. */
 void csv_reset(struct csv *csv);
 /** The kind of logger whose file the record belongs to, or begins. */
 enum logger_kind csv_logger_of(const struct csv *csv, const struct draft *draft,

@@ -163,7 +163,8 @@ static bool check_titles(const struct search *search, size_t header, struct csv_
     for (size_t i = header + 1; i <= header + SAMPLE_MAX && i < search->count; i++) {
         enum draft_time_kind kind = split(search, i) ? kind_at(search, at) : DRAFT_TIME_NONE;
 
-        if (search->cells->count < width || width_of(search->cells) > width)
+        if (width_of(search->cells) > width ||
+            (search->cells->count < width && kind < DRAFT_TIME_DATE))
             continue;
         if (kind == DRAFT_TIME_DATE && options->time == NULL && !options->keeps_last)
             find_clock(search, header, i, at, layout);
@@ -293,14 +294,14 @@ static struct run find_rows(struct search *search)
 
 /* Rate the record in `cells` as the header of the rows: its distinct names count, and words more
  * than numbers. 0 rules it out. */
-static unsigned rate_header(const struct search *search, const struct run *run)
+static unsigned rate_header(const struct search *search, const struct run *run, uint32_t width_max)
 {
     const struct csv_cells *cells = search->cells;
     uint32_t width = width_of(cells);
     unsigned rating = 0;
 
-    if (width < run->width || width > run->cell_count + 1 ||
-        kind_at(search, run->at) != DRAFT_TIME_NONE || cell_is_error(csv_cells_at(cells, run->at)))
+    if (width < run->width || width > width_max || kind_at(search, run->at) != DRAFT_TIME_NONE ||
+        cell_is_error(csv_cells_at(cells, run->at)))
         return 0;
     for (uint32_t at = 0; at < width && at < NAMES_MAX; at++) {
         struct slice name = csv_cells_at(cells, at);
@@ -324,11 +325,36 @@ static uint32_t find_partner(const struct search *search, const struct run *run)
     return run->at > 0 && kind_at(search, run->at - 1) == wanted ? run->at - 1 : CSV_NONE;
 }
 
+/* The record with the most names above the rows, or NULL. A run ends where the width changes, so
+ * more rows may precede it. A header that is wider than the run is the last resort. */
+static const struct csv_layout_record *find_header(const struct search *search,
+                                                   const struct run *run)
+{
+    const uint32_t limits[] = {run->cell_count + 1, CSV_CELLS_MAX};
+    const struct csv_layout_record *found = NULL;
+    size_t first = run->first;
+    unsigned best = 0;
+
+    while (first > 0 && split(search, first - 1) && kind_at(search, run->at) == run->kind)
+        first--;
+    for (size_t limit = 0; limit < 2 && found == NULL; limit++) {
+        for (size_t i = first; i-- > 0 && first - i <= HEADERS_MAX;) {
+            unsigned rating = split(search, i) ? rate_header(search, run, limits[limit]) : 0;
+
+            if (rating > best) {
+                best = rating;
+                found = &search->records[i];
+            }
+        }
+    }
+    return found;
+}
+
 static bool find_by_cells(struct search *search, struct csv_layout *layout)
 {
     const struct intake_options *options = search->draft->options;
     struct run run = find_rows(search);
-    unsigned best = 0;
+    const struct csv_layout_record *header;
 
     search->separator = run.separator;
     if (run.length == 0 || !split(search, run.first) ||
@@ -342,14 +368,10 @@ static bool find_by_cells(struct search *search, struct csv_layout *layout)
         layout->date_at = run.at;
         layout->time_at = find_partner(search, &run);
     }
-    for (size_t i = run.first; i-- > 0 && run.first - i <= HEADERS_MAX;) {
-        unsigned rating = split(search, i) ? rate_header(search, &run) : 0;
-
-        if (rating > best) {
-            best = rating;
-            layout->line = search->records[i].line;
-            layout->is_bare = false;
-        }
+    header = find_header(search, &run);
+    if (header != NULL) {
+        layout->line = header->line;
+        layout->is_bare = false;
     }
     if (layout->is_bare && search->has_titles && options->time == NULL)
         *layout = (struct csv_layout){0};

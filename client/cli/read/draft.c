@@ -10,11 +10,14 @@
 #include "storage/text/quote.h"
 
 enum {
-    FLOAT_DIGITS = 15,         /* A float holds every integer of this many digits. */
     PIECE_SIZE = 4 << 20,      /* Bytes of values after which a row continues in another piece. */
     SPILLS_MAX = 3,            /* NAME_string may exist with another type, and so on. */
     REST_FIELDS_MAX = 1 << 16, /* A segment holds no more fields of one table. */
 };
+
+#define LIST_ADVICE                                                                          \
+    "confirm numbers with --decimal point or --decimal comma, or keep texts with the title " \
+    "NAME:string"
 
 /* An element of draft.rest. */
 struct deferred_field {
@@ -36,6 +39,7 @@ void draft_reset(struct draft *draft)
     draft->doubts = (struct time_doubts){0};
     draft->rivals = (struct time_rivals){0};
     draft->is_time_guessed = false;
+    draft->separator = 0;
     draft->saw_point = draft->saw_comma = false;
     draft->dates = draft->options->dates;
     draft->topics = 0;
@@ -224,9 +228,10 @@ enum err draft_begin(struct draft *draft, struct slice table, bool ours)
     if (table.size == 0)
         table = (struct slice){given, strlen(given)};
     else if (given != NULL && !slice_equal(table, (struct slice){given, strlen(given)}))
-        draft_note(draft, DRAFT_TABLE,
-                   "--table does not apply to rows that name their own table (\"%s\")",
-                   quote(table).text);
+        return err_set(ERR_CANCELED,
+                       "--table does not apply, because the row names its own table \"%s\": use "
+                       "--format instead, or change the name in the file",
+                       quote(table).text);
     draft->row.table = table;
     draft->row.tag_count = draft->row.field_count = 0;
     draft->row.has_time = true;
@@ -348,6 +353,25 @@ static void drop_namesake(struct draft *draft, const struct known_column *column
     }
 }
 
+/* "" and "none" are values only of a string field. They must not create one, so look the field up
+ * without that. The row is borrowed for the request. */
+static enum err look_up_type(struct draft *draft, struct known_column *column)
+{
+    struct line *row = &draft->row;
+    struct line_field first = row->fields[0];
+    uint32_t count = row->field_count;
+    enum err err;
+
+    row->fields[0] = (struct line_field){.name = column->name};
+    row->field_count = 1;
+    err = draft->sink->peek(draft->sink->ctx, row, draft->any_bytes);
+    column->type = row->fields[0].type;
+    column->is_looked_up = true;
+    row->fields[0] = first;
+    row->field_count = count;
+    return err;
+}
+
 /* `column` may be NULL if it has not been looked up. */
 static enum err add_field(struct draft *draft, struct slice name, struct known_column *column,
                           struct draft_value value)
@@ -375,8 +399,13 @@ static enum err add_field(struct draft *draft, struct slice name, struct known_c
     if (!is_stated) {
         if (draft->surveying && !draft->ours)
             draft_rivals_value(draft, column, cell_trim(value.text));
+        if (column->type == 0 && !draft->surveying && !column->is_looked_up &&
+            cell_look(cell_trim(value.text)) == CELL_MISSING)
+            err = look_up_type(draft, column);
         value.type = known_type(column);
     }
+    if (err != ERR_OK || (value.text.size == 0 && value.type != FIELD_STRING && !draft->ours))
+        return err;
     if (value.form == DRAFT_CELL && value.type != FIELD_STRING &&
         !weigh_cell(draft, name, cell_trim(value.text)))
         return ERR_OK;
@@ -489,12 +518,11 @@ static char settle_mark(struct draft *draft, struct slice text, enum draft_form 
         return has_point ? '.' : 0;
     if (has_point && (comma ? point && draft->separator == ',' : point || draft->separator != ';'))
         return '.';
-    if (point == comma && (comma || !has_point))
+    if (point == comma)
         return 0;
     draft_note(draft, DRAFT_DECIMAL,
-               "\"%s\" is read with a decimal %s%s; otherwise use --decimal %s", quote(text).text,
-               comma ? "comma" : "point", point || comma ? ", like other numbers in the input" : "",
-               comma ? "point" : "comma");
+               "\"%s\" is read with a decimal %s, like other numbers in the input",
+               quote(text).text, comma ? "comma" : "point");
     return comma ? ',' : '.';
 }
 
@@ -514,21 +542,51 @@ static char mark_of(struct draft *draft, struct slice text, enum draft_form form
     return look == CELL_COMMA || look == CELL_TEXT ? ',' : '.';
 }
 
-/* Warn if a number that was not declared a float loses leading zeros or digits by becoming one. */
-static void note_loss(struct draft *draft, const struct line_field *field, struct slice text)
+enum err draft_check_lists(const struct draft *draft)
 {
-    struct line_field whole = {.type = *text.data == '-' ? FIELD_INT : FIELD_UINT};
+    bool has_point = draft->saw_point && !draft->saw_comma;
 
-    if (text.size > 1 && *text.data == '0' && cell_look(text) == CELL_WHOLE)
+    for (uint32_t i = 0; i < draft->known.index.used && draft->options->decimal == 0; i++) {
+        const struct known_column *column = &draft->known.columns[i];
+        const struct vote *vote = &column->vote;
+
+        if (field_type_is_number(column->shown) && field_type_is_number(vote_type(vote)) &&
+            vote_doubts(vote, CELL_TRIPLES) &&
+            (vote_has_groups(vote, CELL_TRIPLES) ||
+             (has_point && vote_has_groups(vote, CELL_PAIR))))
+            return err_set(ERR_CANCELED,
+                           "column \"%s\" has groups of three digits, which may be lists or large "
+                           "numbers: " LIST_ADVICE,
+                           quote(column->name).text);
+    }
+    return ERR_OK;
+}
+
+/* Check a number whose type the file does not state, and which may lie beyond the survey. A value
+ * that would change is left unread, so that it spills. */
+static enum err check_number(struct draft *draft, uint32_t at, struct slice text, char mark)
+{
+    const struct line_field *field = &draft->row.fields[at];
+    struct draft_slot *slot = &draft->slots[at];
+    enum cell_groups groups = cell_groups(text);
+
+    if (groups == CELL_LIST ||
+        (field->type == FIELD_FLOAT && cell_is_large(text) && !cell_fits_float(text))) {
+        slot->is_read = false;
+        return ERR_OK;
+    }
+    if (groups == CELL_THOUSANDS && !vote_has_groups(&slot->column->vote, groups))
+        vote_add(&slot->column->vote, text, false);
+    if (draft->options->decimal == 0 && vote_doubts(&slot->column->vote, groups) &&
+        slot->spills == 0 && !(groups == CELL_PAIR && mark == ','))
+        return err_set(ERR_INVALID, "\"%s\" may be a list or a number: " LIST_ADVICE,
+                       quote(text).text);
+    if (text.size > 1 && *text.data == '0' && field->type == FIELD_FLOAT &&
+        cell_look(text) == CELL_WHOLE)
         draft_note(draft, DRAFT_ZEROS,
                    "column \"%s\": \"%s\" is stored as a number; a tag or NAME:string keeps zeros",
                    quote(field->name).text, quote(text).text);
-    if (text.size > FLOAT_DIGITS && cell_look(text) == CELL_WHOLE &&
-        !(cell_read(text, whole.type, '.', &whole.bits) && field_fit_value(&whole, FIELD_FLOAT)))
-        draft_note(
-            draft, DRAFT_ROUNDED,
-            "column \"%s\": %s is rounded to a float; a tag or NAME:integer keeps all digits",
-            quote(field->name).text, quote(text).text);
+    return ERR_OK;
 }
 
 /* Whether a cell of a string field is a reading, with which no query could compute there. A number
@@ -564,7 +622,7 @@ static enum field_type own_type(struct slice text, enum draft_form form, char ma
         return FIELD_STRING;
     if (look == CELL_BOOLEAN)
         return FIELD_BOOL;
-    if (form == DRAFT_INTEGER || (look == CELL_WHOLE && text.size > FLOAT_DIGITS))
+    if (form == DRAFT_INTEGER || cell_is_large(text))
         return cell_read(text, FIELD_INT, mark, &bits)    ? FIELD_INT
                : cell_read(text, FIELD_UINT, mark, &bits) ? FIELD_UINT
                                                           : FIELD_STRING;
@@ -622,6 +680,7 @@ static enum err read_value(struct draft *draft, uint32_t at)
     struct line_field *field = &draft->row.fields[at];
     struct draft_slot *slot = &draft->slots[at];
     struct slice text = cell_trim(field->text);
+    enum err err = ERR_OK;
     char mark;
 
     if (field->type == FIELD_STRING && slot->form < DRAFT_BARE && slot->spills == 0) {
@@ -641,11 +700,10 @@ static enum err read_value(struct draft *draft, uint32_t at)
         slot->is_read = false; /* It may be a reading that happens to be 0 or 1. */
     else
         slot->is_read = cell_read(text, field->type, mark, &field->bits);
-    if (!slot->is_read)
-        return spill(draft, at, own_type(text, slot->form, mark));
-    if (field->type == FIELD_FLOAT && !slot->is_stated)
-        note_loss(draft, field, text);
-    return ERR_OK;
+    if (slot->is_read && !slot->is_stated && field_type_is_number(field->type))
+        err = check_number(draft, at, text, mark);
+    return err != ERR_OK || slot->is_read ? err
+                                          : spill(draft, at, own_type(text, slot->form, mark));
 }
 
 /* If a field's type at the site is not known yet, get the types from the sink, and cache them. A
@@ -711,11 +769,7 @@ static enum err explain_repeat(const struct draft *draft, uint64_t earlier)
                        "other values: import each file with its own --tag NAME=VALUE, name tag "
                        "columns with --tags, or add --tags '' to keep the later row");
     if (draft->rivals.clock.text[0] != '\0')
-        return err_set(ERR_CANCELED,
-                       "the row has the same date as line %" PRIu64
-                       " and would overwrite it: add the time of day with --time '%.44s,%s', or "
-                       "name the tag columns with --tags",
-                       earlier - draft->lines_before, draft->time_name, draft->rivals.clock.text);
+        return draft_rivals_check(draft);
     return err_set(ERR_CANCELED,
                    "the row has the same timestamp as line %" PRIu64
                    " and would overwrite it: name the tag columns with --tags%s, or a finer time "

@@ -5,8 +5,8 @@
  *
  * Most files state neither types nor tags. A value has the type that its file states, or else that
  * of the table's field. A new field gets its type (vote.h) from the values that the surveys saw
- * (intake.h); for numbers, that is float. A column is a tag if its file, --tags or the table says
- * so. A value that does not fit its type (field_fit.h) *spills* into the field NAME_TYPE.
+ * (intake.h). A column is a tag if its file, --tags or the table says so.
+ * A value that does not fit its type (field_fit.h) *spills* into the field NAME_TYPE.
  * A row that exceeds the limits of a write reaches the sink in several pieces with the same tags
  * and time, which the site merges again.
  *
@@ -40,8 +40,9 @@ struct time_title {
  * none. */
 struct date_order {
     struct date_order_reading {
-        uint64_t valid; /* The number of timestamps that are valid in this order. */
-        int64_t min_ns, max_ns;
+        uint64_t valid;  /* The number of timestamps that are valid in this order. */
+        uint64_t nearby; /* Those of them that lie within a day of the previous one. */
+        int64_t previous_ns;
     } readings[CALENDAR_YMD + 1];
 };
 
@@ -71,8 +72,6 @@ struct draft_value {
 /* The topics of notes to the user. Each is reported only once for a file. */
 enum draft_topic {
     DRAFT_ABOVE,
-    DRAFT_BESIDE,
-    DRAFT_CLOCK,
     DRAFT_COMMENT,
     DRAFT_DECIMAL,
     DRAFT_EMPTY,
@@ -81,15 +80,10 @@ enum draft_topic {
     DRAFT_MISSING,
     DRAFT_NAMES,
     DRAFT_PRECISION,
-    DRAFT_QUOTES,
     DRAFT_REPEAT,
-    DRAFT_ROUNDED,
-    DRAFT_TABLE,
     DRAFT_TEXT,
     DRAFT_TWICE,
-    DRAFT_WIDER,
     DRAFT_ZEROS,
-    DRAFT_ZONE,
     DRAFT_COLUMN, /* This one is reported once for each column. */
 };
 
@@ -110,6 +104,7 @@ struct time_doubts {
     uint32_t compact;      /* Changes of a Unix time that is also a date such as 2026013112. */
     bool has_plain;        /* A Unix time was no such date. */
     int64_t previous_ns;
+    uint64_t numbers, day_numbers; /* Times in a given unit, and those like 46035.5 among them. */
     struct quote example;
     struct time_fraction_survey fractions;
 };
@@ -220,6 +215,8 @@ bool draft_is_omitted(struct draft *draft, struct slice name, bool is_path);
 bool draft_is_listed(struct draft *draft, struct slice *name, bool is_path);
 /** Returns ERR_CANCELED if those two functions have not been given a name of the options. */
 MUST_CHECK enum err draft_check_names(const struct draft *draft);
+/** End the survey. Returns ERR_CANCELED if it has left open whether a column has lists. */
+MUST_CHECK enum err draft_check_lists(const struct draft *draft);
 
 /** The number that an option gives a column, from 1. It is 0 for a name, or if `option` is NULL. */
 uint32_t draft_column_number(const char *option);
@@ -251,7 +248,7 @@ void draft_rivals_row(struct draft *draft);
 void draft_rivals_value(struct draft *draft, const struct known_column *column, struct slice text);
 /** End the survey. Returns ERR_CANCELED if it has left open which column is the time. */
 MUST_CHECK enum err draft_rivals_check(const struct draft *draft);
-/** After the survey, tell the user of the times that are stored as fields. */
+/** After the survey, record for the summary which times are stored as fields. */
 void draft_rivals_report(struct draft *draft);
 
 bool draft_has_tag(const struct draft *draft, struct slice name);

@@ -138,6 +138,11 @@ enum err draft_rivals_check(const struct draft *draft)
     const struct time_rivals *rivals = &draft->rivals;
     bool is_old = rivals->present_ns < draft->guess_max_ns - COUNTER_AGE_NS;
 
+    if (rivals->clock.text[0] != '\0')
+        return err_set(ERR_CANCELED,
+                       "a column may be the time of day of the dates: add it with --time "
+                       "'%.44s,%s', or store the rows at midnight with --time '%.44s'",
+                       draft->time_name, rivals->clock.text, draft->time_name);
     for (uint32_t i = 0; i < rivals->count; i++) {
         const struct time_rival *rival = &rivals->columns[i];
 
@@ -162,11 +167,6 @@ void draft_rivals_report(struct draft *draft)
     const struct time_rivals *rivals = &draft->rivals;
     struct intake_summary *summary = &draft->summary;
 
-    if (rivals->clock.text[0] != '\0')
-        draft_note(draft, DRAFT_CLOCK,
-                   "the rows are stored at midnight; if \"%s\" is their time of day, use --time "
-                   "'%s,%s'",
-                   rivals->clock.text, draft->time_name, rivals->clock.text);
     for (uint32_t i = 0; i < rivals->count; i++)
         draft_remember(summary->rivals, &summary->rival_count, INTAKE_TIMES_MAX,
                        rivals->columns[i].name);

@@ -25,7 +25,11 @@
 
 #define BEFORE_ZONE " ,-_(["
 
-enum { HOUR_S = 3600, OFFSET_SIZE_MAX = 8, COMPACT_MIN = 4 };
+#define DAY_NUMBER_ADVICE "format that column as a date there, and save the file again"
+
+enum { HOUR_S = 3600, DAY_S = 86400, OFFSET_SIZE_MAX = 8, COMPACT_MIN = 4 };
+/* A spreadsheet counts days from 1899-12-30. These are its numbers for 1970 and 1990. */
+enum { DAY_NUMBER_1970 = 25569, DAY_NUMBER_1990 = 32874 };
 
 /* AST, BST, CST and IST are left out: each is in wide use for more than one offset. */
 static const struct {
@@ -103,9 +107,9 @@ static bool time_title_parse(struct slice title, struct time_title *ret_title)
  * Infers the order of day, month and year in the file of a HOBO logger.
  *
  * Its dates look like 01/02/26, in an order that is a preference of the exporting program. The best
- * order is the one that makes the most dates valid and, among those, gives the shortest recording:
- * in a wrong order, time jumps by a month or a year at midnight. A file of a single day may leave
- * it open. Then the month is first, which is the program's default; in 01.02.26 the day is.
+ * order is the one that makes the most dates valid and, among those, has the fewest gaps of over a
+ * day: in a wrong order, time jumps by a month or a year at midnight. A file of a single day may
+ * leave it open.
  */
 
 static void read_as(struct date_order_reading *reading, enum calendar_order order,
@@ -116,39 +120,39 @@ static void read_as(struct date_order_reading *reading, enum calendar_order orde
 
     if (calendar_read_local(text, &order, &utc, &time) != ERR_OK)
         return;
-    if (reading->valid == 0 || time.first_ns < reading->min_ns)
-        reading->min_ns = time.first_ns;
-    if (reading->valid == 0 || time.first_ns > reading->max_ns)
-        reading->max_ns = time.first_ns;
+    reading->nearby += reading->valid > 0 &&
+                       llabs(time.first_ns / NS_PER_S - reading->previous_ns / NS_PER_S) <= DAY_S;
+    reading->previous_ns = time.first_ns;
     reading->valid++;
 }
 
 static bool is_better(const struct date_order_reading *one, const struct date_order_reading *other)
 {
-    if (one->valid != other->valid)
-        return one->valid > other->valid;
-    return (uint64_t)one->max_ns - (uint64_t)one->min_ns <
-           (uint64_t)other->max_ns - (uint64_t)other->min_ns;
+    return one->valid != other->valid ? one->valid > other->valid : one->nearby > other->nearby;
 }
 
-/* Take in a timestamp. Returns the best order so far; CALENDAR_OPEN if no date has needed one. */
+/* Take in a timestamp. Returns the best order so far, or CALENDAR_OPEN if no single one is best. */
 static enum calendar_order date_order_see(struct date_order *orders, struct slice text)
 {
-    bool dotted = memchr(text.data, '.', text.size < 3 ? text.size : 3) != NULL;
-    const enum calendar_order preferred[] = {dotted ? CALENDAR_DMY : CALENDAR_MDY,
-                                             dotted ? CALENDAR_MDY : CALENDAR_DMY, CALENDAR_YMD};
     enum calendar_order best = CALENDAR_OPEN;
+    bool is_tied = false;
     size_t digits = 0;
 
     while (digits < text.size && text.data[digits] >= '0' && text.data[digits] <= '9')
         digits++;
-    for (size_t i = 0; i < sizeof preferred / sizeof *preferred; i++) {
+    for (enum calendar_order order = CALENDAR_DMY; order <= CALENDAR_YMD; order++) {
+        struct date_order_reading *reading = &orders->readings[order];
+
         if (digits <= 2)
-            read_as(&orders->readings[preferred[i]], preferred[i], text);
-        if (is_better(&orders->readings[preferred[i]], &orders->readings[best]))
-            best = preferred[i];
+            read_as(reading, order, text);
+        if (is_better(reading, &orders->readings[best])) {
+            best = order;
+            is_tied = false;
+        } else {
+            is_tied |= !is_better(&orders->readings[best], reading);
+        }
     }
-    return best;
+    return is_tied ? CALENDAR_OPEN : best;
 }
 
 /* ---- The repeated hour ----------------------------------------------------------------------- */
@@ -387,7 +391,7 @@ static void describe(const struct draft *draft, int64_t unit_ns, char out[INTAKE
                        draft->is_time_guessed ? "; if it is no time, use --time" : "");
     else if (draft->time.is_local)
         (void)snprintf(out, INTAKE_TEXT_SIZE, "zone %.80s%s",
-                       zone != NULL ? zone : "UTC, since there is no --zone", order);
+                       zone != NULL ? zone : "UTC, like this machine", order);
     else if (draft->title.has_offset && zone == NULL)
         (void)snprintf(out, INTAKE_TEXT_SIZE, "zone %c%02d:%02d from the title%s",
                        draft->title.east_s < 0 ? '-' : '+', minutes / 60, minutes % 60, order);
@@ -412,20 +416,42 @@ void draft_time_report(struct draft *draft, int64_t unit_ns)
     summary->time_count++;
 }
 
-/* Check a time that was read in the zone of --zone against what the file says. */
-static enum err check_zone(struct draft *draft)
+/* Whether a program wrote the time with the conventions of a region, and thus by its clocks. */
+static bool is_regional(const struct draft *draft, struct slice text)
+{
+    const char *format = draft->options->time_format;
+
+    if (draft->separator == ';')
+        return true;
+    if (format != NULL)
+        return strncmp(format, "%Y", 2) != 0;
+    return text.size < 4 || cell_look((struct slice){text.data, 4}) != CELL_WHOLE;
+}
+
+/* Check the zone of a time without an offset. See docs/adr/files.md for when that is UTC. */
+static enum err check_zone(const struct draft *draft, struct slice text)
 {
     const struct time_title *title = &draft->title;
+    const char *zone = draft->options->zone;
 
-    if (draft->options->zone != NULL) {
-        if (title->has_offset && title->east_s != zone_offset_s(draft->time.first_ns / NS_PER_S))
-            draft_note(draft, DRAFT_ZONE,
-                       "--zone overrides the different offset in the title of the time column");
-    } else if (title->abbreviated) {
+    /* The clock of a logger ignores summer time, so only another offset corrects its title. */
+    if (zone != NULL && title->has_offset && *zone != '+' && *zone != '-' &&
+        title->east_s != zone_offset_s(draft->time.first_ns / NS_PER_S))
+        return err_set(ERR_CANCELED,
+                       "at \"%s\", --zone contradicts the offset in the title of the time column: "
+                       "leave it out, or override the title with an offset such as --zone +01:00",
+                       quote(text).text);
+    if (zone != NULL)
+        return ERR_OK;
+    if (title->abbreviated)
         return err_set(ERR_CANCELED,
                        "the zone in the title of the time column does not determine an offset; "
                        "specify it with --zone, such as America/Chicago or -06:00");
-    }
+    if (draft->options->has_local_zone || is_regional(draft, text))
+        return err_set(ERR_CANCELED,
+                       "the time \"%s\" has no offset: specify its zone, as in --zone "
+                       "Europe/Berlin, --zone UTC, or --zone local for that of this machine",
+                       quote(text).text);
     return ERR_OK;
 }
 
@@ -504,6 +530,15 @@ static void watch_compact(struct draft *draft, struct slice text)
     doubts->example = quote(text);
 }
 
+/* Whether the text is the number by which a spreadsheet stores a recent date, such as 46035.33. */
+static bool is_day_number(const struct draft *draft, struct slice text)
+{
+    int64_t day;
+
+    return epoch_read(text, 1, &day) == ERR_OK && day >= DAY_NUMBER_1990 &&
+           day <= DAY_NUMBER_1970 + draft->guess_max_ns / NS_PER_S / DAY_S;
+}
+
 enum err draft_time_check(const struct draft *draft)
 {
     const struct time_doubts *doubts = &draft->doubts;
@@ -514,6 +549,11 @@ enum err draft_time_check(const struct draft *draft)
         return err_set(ERR_CANCELED,
                        "timestamps such as \"%s\" look like dates: use --time-format "
                        "'%%Y%%m%%d%%H', or --precision s for Unix time",
+                       doubts->example.text);
+    if (doubts->day_numbers > 0 && doubts->day_numbers == doubts->numbers)
+        return err_set(ERR_CANCELED,
+                       "timestamps such as \"%s\" are no Unix times, but count the days of a "
+                       "spreadsheet: " DAY_NUMBER_ADVICE,
                        doubts->example.text);
     if (time_fraction_check(&doubts->fractions) != ERR_OK)
         return ERR_CANCELED;
@@ -531,6 +571,11 @@ static enum err read_epoch(struct draft *draft, struct slice text)
         return err;
     if (unit_ns != 0 && epoch_doubt(draft->row.time_ns, unit_ns, doubt))
         draft_note(draft, DRAFT_PRECISION, "%s", doubt);
+    if (unit_ns != 0 && draft->surveying) {
+        draft->doubts.numbers++;
+        if (is_day_number(draft, text) && draft->doubts.day_numbers++ == 0)
+            draft->doubts.example = quote(text);
+    }
     if (unit_ns == 0) {
         int64_t whole = 0;
 
@@ -561,6 +606,11 @@ static enum err reject(const struct draft *draft, struct slice text)
                        "invalid timestamp \"%s\": a spreadsheet shows this for a narrow column or "
                        "a failed formula; correct it there, and save the file again",
                        quote(text).text);
+    if (draft->options->time_format == NULL && is_day_number(draft, text))
+        return err_set(
+            ERR_INVALID,
+            "invalid timestamp \"%s\": it counts the days of a spreadsheet; " DAY_NUMBER_ADVICE,
+            quote(text).text);
     if (is_number && draft->time_reading < 0)
         return err_set(
             ERR_INVALID,
@@ -604,7 +654,7 @@ static enum err read_time(struct draft *draft, struct slice text)
         return err == ERR_CANCELED ? err : reject(draft, text);
     draft->row.time_ns = draft->time.first_ns;
     draft_time_report(draft, 0);
-    return draft->time.is_local ? check_zone(draft) : ERR_OK;
+    return draft->time.is_local ? check_zone(draft, text) : ERR_OK;
 }
 
 enum err draft_time(struct draft *draft, struct slice text)

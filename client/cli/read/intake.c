@@ -146,6 +146,12 @@ static size_t cutter_json(struct cutter *cutter, struct slice text, bool more)
 
 enum { WAITING_MAX = 64 }; /* The lines that a slow pipe may send before its first row. */
 
+/* The findings of a CSV file that was surveyed in several pieces. */
+struct long_file {
+    const char *path; /* Borrowed from the options. */
+    struct csv_findings findings;
+};
+
 struct intake {
     bool json;
     enum { STAGE_NEW, STAGE_SURVEY, STAGE_STORE } stage;
@@ -153,7 +159,10 @@ struct intake {
     bool has_unread;     /* An earlier text was surveyed only in part, and not fed. */
     uint32_t time_count; /* That of the summary before the survey, whose readings are tentative. */
     struct cutter cutter;
-    struct bytes converted; /* Owned: a Latin-1 record, converted to UTF-8. */
+    struct bytes converted;        /* Owned: a Latin-1 record, converted to UTF-8. */
+    struct bytes long_files;       /* Owned: an array of struct long_file. */
+    const struct intake *surveyed; /* Borrowed: the one that has surveyed all files, or NULL. */
+    bool is_first_pass;            /* This is that intake. */
     struct draft draft;
     struct csv csv;
     struct json_row rows;
@@ -181,6 +190,7 @@ void intake_free(struct intake *intake)
     json_row_fini(&intake->rows);
     draft_fini(&intake->draft);
     bytes_fini(&intake->converted);
+    bytes_fini(&intake->long_files);
     free(intake);
 }
 
@@ -201,6 +211,7 @@ void intake_begin(struct intake *intake, bool json)
     intake->json = json;
     intake->stage = STAGE_NEW;
     intake->csv.layout = (struct csv_layout){0};
+    intake->csv.findings = (struct csv_findings){0};
     draft_reset(&intake->draft);
 }
 
@@ -331,6 +342,30 @@ static bool find_layout(struct intake *intake, struct slice text, bool more)
            !has_more || count > WAITING_MAX;
 }
 
+static enum err keep_findings(struct intake *intake)
+{
+    struct long_file file = {intake->draft.options->path, intake->csv.findings};
+
+    if (!intake->json && file.path != NULL)
+        bytes_put(&intake->long_files, &file, sizeof file);
+    return intake->long_files.failed ? err_set(ERR_NO_MEMORY, "the survey of a file") : ERR_OK;
+}
+
+/* Replace the findings of the first piece with those of the whole file, if there are any. */
+static void recall_findings(struct intake *intake)
+{
+    const char *path = intake->draft.options->path;
+    struct long_file file;
+
+    if (intake->surveyed == NULL || path == NULL)
+        return;
+    for (size_t at = 0; at < intake->surveyed->long_files.size; at += sizeof file) {
+        memcpy(&file, intake->surveyed->long_files.data + at, sizeof file);
+        if (strcmp(file.path, path) == 0)
+            intake->csv.findings = file.findings;
+    }
+}
+
 /* Returns ERR_END if the text has no row yet, and will be passed again when it has grown. */
 static enum err survey(struct intake *intake, struct slice text, bool more, size_t *ret_used)
 {
@@ -348,8 +383,13 @@ static enum err survey(struct intake *intake, struct slice text, bool more, size
         return ERR_END;
     if (intake->draft.only_counts)
         return err;
+    recall_findings(intake);
+    if (err == ERR_OK && !(more && intake->is_first_pass))
+        err = csv_width_check(&intake->csv.findings.width, &intake->draft);
     if (err == ERR_OK)
         err = draft_time_check(&intake->draft);
+    if (err == ERR_OK && !(more && intake->is_first_pass))
+        err = draft_check_lists(&intake->draft);
     if (err != ERR_OK || more || intake->has_unread || intake->draft.options->has_more_texts)
         return err;
     return draft_check_names(&intake->draft);
@@ -366,11 +406,15 @@ static void report_survey(struct draft *draft)
 enum err intake_survey(struct intake *intake, struct slice text, bool more, bool checks,
                        size_t *ret_used)
 {
+    bool is_last_of_several = !more && intake->stage == STAGE_SURVEY;
     enum err err;
 
     *ret_used = 0;
+    intake->is_first_pass = true;
     intake->draft.only_counts |= !checks;
     err = survey(intake, text, more, ret_used);
+    if (err == ERR_OK && is_last_of_several)
+        err = keep_findings(intake);
     intake->has_unread |= more;
     if (err != ERR_OK)
         return err == ERR_END ? ERR_OK : err;
@@ -381,6 +425,7 @@ enum err intake_survey(struct intake *intake, struct slice text, bool more, bool
 
 void intake_use_survey(struct intake *intake, const struct intake *surveyed)
 {
+    intake->surveyed = surveyed;
     intake->draft.counted = &surveyed->draft.known;
 }
 

@@ -56,7 +56,8 @@ struct intake_options {
     const char *path;        /* Of the file that is being read, or NULL. */
     bool is_pipe;            /* That file can be read only once. */
     bool has_more_texts;     /* Another file follows that one. */
-    const char *zone;        /* The name that zone_set() was given. It overrides a title's zone. */
+    const char *zone;        /* The name that zone_set() was given. */
+    bool has_local_zone;     /* The zone of this machine is not UTC. */
     int64_t unit_ns;         /* The unit of numeric timestamps. */
     enum calendar_order dates;
     char decimal; /* '.' or ',' */
@@ -79,6 +80,8 @@ struct intake_sink {
     void (*note)(void *ctx, uint64_t line, const char *text);
     /** A value cannot be stored, although the rest of its row may be; err_detail() says why. */
     void (*lost)(void *ctx, uint64_t line);
+    /** As `types`, but a new field is not created, and keeps its type. */
+    enum err (*peek)(void *ctx, struct line *row, bool any_bytes);
 };
 
 /** What was understood of all texts so far. */

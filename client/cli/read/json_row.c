@@ -753,8 +753,11 @@ static enum err add_sample(struct draft *draft, struct slice time, struct slice 
     if (err != ERR_OK)
         return err_wrap(err, "invalid timestamp \"%s\"", quote(time).text);
     draft_time_report(draft, unit_ns);
-    if (epoch_doubt(draft->row.time_ns, unit_ns, doubt))
+    if (epoch_doubt(draft->row.time_ns, unit_ns, doubt)) {
+        if (draft->options->unit_ns == 0)
+            return err_set(ERR_INVALID, "%s", doubt);
         draft_note(draft, DRAFT_PRECISION, "%s", doubt);
+    }
     if (!slice_equal(value, WORD("null")))
         err =
             draft_field(draft, WORD("value"), (struct draft_value){value, DRAFT_BARE, FIELD_FLOAT});
@@ -762,17 +765,18 @@ static enum err add_sample(struct draft *draft, struct slice time, struct slice 
 }
 
 /* The members beside a series belong to none of its times. */
-static void omit_others(const struct json_row *rows, struct draft *draft)
+static enum err check_others(const struct json_row *rows, struct draft *draft)
 {
     for (uint32_t i = 0; i < rows->count; i++) {
         struct slice name = rows->members[i].name;
 
-        if (rows->members[i].used || draft_is_omitted(draft, name, false))
-            continue;
-        draft_omit(draft, name);
-        draft_note(draft, DRAFT_BESIDE, "members beside a series, such as \"%s\", are not stored",
-                   quote(name).text);
+        if (!rows->members[i].used && !draft_is_omitted(draft, name, false))
+            return err_set(ERR_CANCELED,
+                           "\"%s\" stands beside a series, and has no time: leave it out with "
+                           "--omit, or move it into \"metric\" to make it a tag",
+                           quote(name).text);
     }
+    return ERR_OK;
 }
 
 static enum err read_series(struct json_row *rows, struct draft *draft)
@@ -785,7 +789,7 @@ static enum err read_series(struct json_row *rows, struct draft *draft)
     times.at = take(rows, WORD("timestamps"), '[') ? rows->json.at : NULL;
     values.at = take(rows, WORD("values"), '[') ? rows->json.at : NULL;
     if (err == ERR_OK && times.at != NULL && values.at != NULL)
-        omit_others(rows, draft);
+        err = check_others(rows, draft);
     if (err != ERR_OK || draft->surveying)
         return err;
     rows->has_time_name = draft->is_time_guessed = false;

@@ -23,6 +23,7 @@ struct known_column {
     /* The table has a tag of this name. In the entry with an empty name, it means that the table's
      * tags have been fetched. */
     bool is_tag;
+    bool is_looked_up; /* The site has been queried for its type, and may have had none. */
 
     uint64_t piece; /* The last piece of a row that had a value of it (draft.h). */
 

@@ -2,6 +2,7 @@
 
 #include <stdio.h>
 
+#include "client/cli/read/cell.h"
 #include "storage/base/clk.h"
 #include "storage/base/utf8.h"
 #include "storage/text/time_zone.h"
@@ -57,6 +58,26 @@ static bool take_number(const char **text, size_t which, bool touches, struct pa
     return digits == width || (digits > 0 && !touches && which > SHORT_YEAR);
 }
 
+/* Read %H%M or %H%M%S as one number. Returns the bytes of the format that this covers, or 0. */
+static size_t take_clock(const char **text, const char *format, struct parts *parts)
+{
+    size_t size = strncmp(format, "%H%M%S", 6) == 0 ? 6 : strncmp(format, "%H%M", 4) == 0 ? 4 : 0;
+    size_t digits = strspn(*text, "0123456789");
+    int number = 0;
+
+    if (digits == 0 || digits >= size || is_number_at(format + size) ||
+        strncmp(format + size, "%f", 2) == 0)
+        return 0;
+    while (digits-- > 0)
+        number = number * 10 + *(*text)++ - '0';
+    number *= size == 4 ? 100 : 1;
+    parts->numbers[HOUR] = number / 10000;
+    parts->numbers[MINUTE] = number / 100 % 100;
+    parts->numbers[SECOND] = number % 100;
+    parts->given |= 1U << HOUR;
+    return size;
+}
+
 static bool take_span(const char **text, size_t size, struct slice *ret_span)
 {
     *ret_span = (struct slice){*text, size};
@@ -94,8 +115,12 @@ static bool take_parts(const char *format, const char *text, struct parts *parts
 {
     for (bool good, after_number = false; *format != '\0'; format++) {
         bool is_number = is_number_at(format);
+        size_t covered = is_number && !after_number ? take_clock(&text, format, parts) : 0;
 
-        if (is_number) {
+        if (covered > 0) {
+            format += covered - 1;
+            good = true;
+        } else if (is_number) {
             format++;
             good = take_number(&text, (size_t)(strchr(NUMBERS, *format) - NUMBERS),
                                after_number || is_number_at(format + 1), parts);
@@ -230,6 +255,9 @@ bool time_format_propose(struct slice text, enum calendar_order order,
     static const int32_t utc = 0;
     size_t digits = count_digits(text, 0), date_size = digits > 2 ? 1 : 5;
 
+    /* A reading such as 10.1123 is no date, unlike 20260131.1200. */
+    if (digits < 8 && cell_look(text) >= CELL_POINT)
+        return false;
     for (size_t i = 0; digits > 0 && i < date_size; i++) {
         size_t turn = order == CALENDAR_MDY && i > 0 ? ((i - 1) ^ 1) + 1 : i;
         char format[TIME_FORMAT_SIZE];

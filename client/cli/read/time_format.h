@@ -7,7 +7,8 @@
  *     %*        anything, up to the pattern's next character or the end        %%   a %
  *
  * A space matches any number of spaces. A number may lack its leading zeros, unless it touches
- * another one. A month or a year without a day means its first day.
+ * another one. %H%M and %H%M%S count as one number, so 950 is 09:50. A month or a year without a
+ * day means its first day.
  *
  * Unlike strptime(), this has fractions, and does not depend on the locale.
  *

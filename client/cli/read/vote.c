@@ -1,9 +1,9 @@
 #include "client/cli/read/vote.h"
 
-#include "client/cli/read/cell.h"
 #include "client/common/formats/field_fit.h"
 
 enum { STRAY_SHARE = 10000 }; /* One in so many readings may be garbled. */
+enum { LIST_SHARE = 100 };    /* So many amounts outweigh a value that looks like a list. */
 
 /* ---- Counting ------------------------------------------------------------------------------ */
 
@@ -61,10 +61,25 @@ static void add_text(struct vote *vote, struct slice text)
     add_distinct(vote, text);
 }
 
+static void add_large(struct vote *vote, struct slice text)
+{
+    uint64_t bits;
+
+    if (cell_read(text, FIELD_INT, '.', &bits))
+        vote->has_large = true;
+    else if (cell_read(text, FIELD_UINT, '.', &bits))
+        vote->has_large = vote->has_unsigned = true;
+    else
+        vote->too_large += !cell_fits_float(text);
+}
+
 void vote_add(struct vote *vote, struct slice text, bool is_integer)
 {
     enum cell_look look = cell_look(text);
+    enum cell_groups groups = cell_groups(text);
 
+    vote->groups |= 1U << groups;
+    vote->lists += groups == CELL_LIST;
     if (look == CELL_TEXT)
         add_text(vote, text);
     vote->booleans += look == CELL_BOOLEAN;
@@ -75,8 +90,12 @@ void vote_add(struct vote *vote, struct slice text, bool is_integer)
     vote->has_fraction |= look >= CELL_POINT;
     if (look != CELL_FLOAT || cell_has_digit_first(text)) {
         vote->has_digits = true;
+        vote->has_exponent |= look == CELL_FLOAT;
+        vote->has_negative |= *text.data == '-';
         add_width(vote, text);
     }
+    if (cell_is_large(text))
+        add_large(vote, text);
 }
 
 void vote_add_string(struct vote *vote, struct slice text)
@@ -110,14 +129,43 @@ bool vote_has_identifiers(const struct vote *vote)
            vote->width != UINT8_MAX && !vote->has_fraction;
 }
 
+bool vote_has_groups(const struct vote *vote, enum cell_groups groups)
+{
+    return vote->groups >> groups & 1;
+}
+
+static bool has_lists(const struct vote *vote)
+{
+    return vote->lists > (vote->integers + vote->floats) / LIST_SHARE &&
+           (vote_has_groups(vote, CELL_TRIPLES) || vote_has_groups(vote, CELL_THOUSANDS));
+}
+
+bool vote_doubts(const struct vote *vote, enum cell_groups groups)
+{
+    return groups != CELL_UNGROUPED &&
+           (has_lists(vote) ||
+            (groups != CELL_THOUSANDS && !vote_has_groups(vote, CELL_THOUSANDS)));
+}
+
+static enum field_type number_type(const struct vote *vote)
+{
+    if (vote->has_fraction || vote->has_exponent)
+        return FIELD_FLOAT;
+    if (vote->too_large > (vote->integers + vote->floats) / 2)
+        return FIELD_STRING;
+    if (vote->has_unsigned && !vote->has_negative)
+        return FIELD_UINT;
+    return vote->floats == 0 || vote->has_large ? FIELD_INT : FIELD_FLOAT;
+}
+
 enum field_type vote_type(const struct vote *vote)
 {
     uint64_t numbers = vote->integers + vote->floats, against = count_against(vote);
 
-    if (vote_has_identifiers(vote))
+    if (vote_has_identifiers(vote) || has_lists(vote))
         return FIELD_STRING;
     if (numbers > 0 && numbers >= against && (vote->has_fraction || numbers >= vote->booleans))
-        return vote->floats > 0 ? FIELD_FLOAT : FIELD_INT;
+        return number_type(vote);
     if (vote->booleans > 0 && vote->booleans >= against)
         return FIELD_BOOL;
     return against > 0 || vote->has_quoted ? FIELD_STRING : 0;

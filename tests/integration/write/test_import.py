@@ -176,6 +176,29 @@ def test_escaped_formulas_come_back_unchanged(site, formulas, command):
     assert stored(site, command) == stored(site, "formulas")
 
 
+@pytest.mark.parametrize("zone, code", [("Europe/London", 2), ("Nowhere/Known", 2), ("Etc/UTC", 0)])
+def test_local_times_need_a_zone_unless_the_machine_is_in_utc(site, monkeypatch, zone, code):
+    monkeypatch.setenv("TZ", zone)
+    result = site.run("import", "--table", "t", "--dry-run", data="time,v\n2026-01-31 12:00,1\n")
+    assert result.returncode == code and ("specify its zone" in result.stderr) == bool(code), result.stderr
+
+
+@pytest.mark.parametrize("short_first", [True, False])
+def test_short_rows_are_judged_by_the_whole_file(site, tmp_path, short_first):
+    """The first 4 MiB have rows of only one width."""
+    name, short, full = "x" * 1000, "", ",20.5"
+    ends = [short] * 4500 + [full] * 2 if short_first else [full] * 4500 + [short] * 2
+    (tmp_path / "a.csv").write_text("name,changed,temp\n" + "".join(
+        f"{name},2026-01-31T00:00:00.{at:06}Z{end}\n" for at, end in enumerate(ends)))
+    assert "4502 rows" in ok(site, "import", "--table", "short", "--dry-run", tmp_path / "a.csv").stdout
+
+
+def test_an_empty_text_is_a_value_of_an_existing_string_field(site):
+    ok(site, "write", "--db", "cleared", data='t fault="E42" 1\n')
+    ok(site, "import", "--db", "cleared", "--table", "t", data='time,fault,new\n2026-01-31T00:00Z,"",""\n')
+    assert fields(site, "cleared") == ['fault="E42"', 'fault=""']
+
+
 def test_files_of_loggers_need_no_options(site, tmp_path):
     (tmp_path / "mast.dat").write_bytes(
         b'"TOA5","mast","CR300","77","CR300.Std.10","CPU:wind.CR300","512","Hourly"\r\n"TIMESTAMP","Air","Wind"\r\n'
@@ -190,7 +213,7 @@ def test_files_of_loggers_need_no_options(site, tmp_path):
 
 def meters(tmp_path):
     for n in (1, 2):
-        (tmp_path / f"{n}.csv").write_text(f"Zeit;kW\n31.01.2026 12:00;{n}\n31.01.2026 12:15;5\n")
+        (tmp_path / f"{n}.csv").write_text(f"Zeit,kW\n2026-01-31 12:00,{n}\n2026-01-31 12:15,5\n")
     return tmp_path / "1.csv", tmp_path / "2.csv"
 
 
@@ -251,7 +274,7 @@ def test_the_summary_has_other_times_and_skipped_lines(site):
 
 def test_a_value_that_is_lost_fails_the_import_and_one_that_is_kept_does_not(site):
     ok(site, "import", "--db", "cells", "--table", "t", data="time,a\n2026-01-31,1\n2026-02-01,Bad Input\n")
-    result = site.run("import", "--db", "cells", "--table", "t", data="time;a;b\n2026-02-02;1,234;5\n")
+    result = site.run("import", "--db", "cells", "--table", "t", data="time;a;b\n2026-02-02T00:00Z;1,234;5\n")
     assert result.returncode == 1 and "1 invalid value was skipped" in result.stderr, result.stderr
     assert [row.rsplit(" ", 1)[0] for row in stored(site, "cells")] == ["t a=1", 't a_string="Bad Input"', "t b=5"]
 
@@ -353,7 +376,7 @@ def test_write_says_that_it_ignores_the_contexts_of_a_dump(site):
     ("ymd", "26/02/03", "comma", "2026-02-03T00:00:00Z,1234,5.678")])
 def test_options_decide_how_ambiguous_dates_and_numbers_are_read(site, dates, date, decimal, row):
     ok(site, "import", "--db", dates, "--table", "t", "--format", "csv", "--dates", dates, "--decimal", decimal,
-       data=f"time;a;b\n{date};1.234;5,678\n")
+       "--zone", "UTC", data=f"time;a;b\n{date};1.234;5,678\n")
     assert ok(site, "export", "--db", dates, "--format", "csv").stdout.split() == ["time,a:float,b:float", row]
 
 

@@ -29,8 +29,12 @@ Test(draft, stores_or_names_every_member_of_json)
          "=omitted  \"a\""},
         {{.table = "t"},
          "{\"metric\":{\"__name__\":\"t\"},\"values\":[1],\"timestamps\":[1769817600000],\"q\":5}",
+         "",
+         "\"q\" stands beside a series"},
+        {{.table = "t", .omitted = spare, .omitted_count = 1},
+         "{\"metric\":{\"__name__\":\"t\"},\"values\":[1],\"timestamps\":[1769817600000],\"a\":5}",
          "t value=1 0\n",
-         "such as \"q\", are not stored"},
+         "=omitted  \"a\""},
     };
 
     check(examples, sizeof examples / sizeof *examples);
@@ -70,25 +74,22 @@ Test(draft, joins_or_names_a_time_of_day_beside_the_date)
     static const struct example examples[] = {
         {{.table = "old"},
          "date,up,host\n2026-01-31,07:50,1\n2026-01-31,07:55,2\n",
-         "old,host=1 up=\"07:50\" 0\nold,host=2 up=\"07:55\" 0\n",
+         "",
          "midnight"},
-        {{.table = "t"},
-         "date,up,h:tag\n2026-01-31,07:50,1\n2026-01-31,07:55,2\n",
-         "t,h=1 up=\"07:50\" 0\nt,h=2 up=\"07:55\" 0\n",
-         "midnight"},
-        {{.table = "t"},
+        {{.table = "t"}, "date,up,h:tag\n2026-01-31,07:50,1\n2026-01-31,07:55,2\n", "", "midnight"},
+        {{.table = "t", .zone = "UTC"},
          "Date;Heure;v\n31/01/2026;00:01;1 %\n31/01/2026;00:02;2 %\n",
          "",
-         "with --time 'Date,Heure'"},
-        {{.table = "t"},
+         "with --time 'Date,Heure', or"},
+        {{.table = "t", .zone = "UTC"},
          "Date;Heure;v\n31/01/2026;00:01;1\n01/02/2026;00:02;2\n",
-         "t Heure=\"00:01\",v=1 0\nt Heure=\"00:02\",v=2 86400\n",
-         "use --time 'Date,Heure'"},
-        {{.table = "t"},
+         "",
+         "with --time 'Date,Heure'"},
+        {{.table = "t", .zone = "UTC"},
          "Date;Heure;v\n31/01/2026;00:01;1\n31/01/2026;00:02;2\n",
          "t v=1 60\nt v=2 120\n",
          ""},
-        {{.table = "t"},
+        {{.table = "t", .zone = "UTC"},
          "Heure;Date;u\n00:01;31/01/2026;kW\n00:02;31/01/2026;kW\nTotal\n",
          "t u=\"kW\" 60\nt u=\"kW\" 120\n",
          "bad 4"},
@@ -98,16 +99,158 @@ Test(draft, joins_or_names_a_time_of_day_beside_the_date)
          ""},
         {{.table = "t", .tags = host, .tag_count = 1},
          "date,up,host\n2026-01-31,07:50,1\n2026-01-31,07:55,2\n",
-         "t,host=1 up=\"07:50\" 0\nt,host=2 up=\"07:55\" 0\n",
+         "",
          "midnight"},
-        {{.table = "t"},
-         "{\"date\":\"2026-01-31\",\"h\":\"00:01\"}",
-         "t h=\"00:01\" 0\n",
-         "use --time 'date,h'"},
+        {{.table = "t"}, "{\"date\":\"2026-01-31\",\"h\":\"00:01\"}", "", "with --time 'date,h'"},
         {{.table = "t", .time = "h", .parts = parts, .part_count = 1},
          "{\"Y\":\"2026-01-31\",\"h\":\"00:01\",\"v\":1}",
          "t v=1 60\n",
          ""},
+    };
+
+    check(examples, sizeof examples / sizeof *examples);
+}
+
+Test(draft, takes_no_local_time_for_utc)
+{
+    static const struct example examples[] = {
+        {{.table = "t", .has_local_zone = true}, "time,v\n2026-01-31 00:00,1\n", "", "--zone UTC"},
+        {{.table = "t", .has_local_zone = true},
+         "{\"time\":\"2026-01-31\",\"v\":1}",
+         "",
+         "--zone UTC"},
+        {{.table = "t", .has_local_zone = true},
+         "time,v\n2026-01-31 00:00Z,1\n2026-01-31 00:01,2\n",
+         "",
+         "end 0: line 3"},
+        {{.table = "t", .has_local_zone = true},
+         "time,v\n2026-01-31 00:00Z,1\n1769817660,2\n",
+         "t v=1 0\nt v=2 60\n",
+         ""},
+        {{.table = "t", .has_local_zone = true}, "time_utc,v\n31.01.2026,1\n", "t v=1 0\n", ""},
+        {{.table = "t", .has_local_zone = true, .zone = "UTC"},
+         "time,v\n2026-01-31,1\n",
+         "t v=1 0\n",
+         ""},
+        /* Nor on a machine in UTC, if the file shows the conventions of a region. */
+        {{.table = "t"}, "time,v\n31.01.2026 00:00,1\n", "", "--zone UTC"},
+        {{.table = "t"}, "time,v\n1/31/2026 1:00 PM,1\n", "", "--zone UTC"},
+        {{.table = "t"}, "time;v\n2026-01-31 00:00;1\n", "", "--zone UTC"},
+        {{.table = "t", .time_format = "%d%m%Y"}, "time,v\n31012026,1\n", "", "--zone UTC"},
+    };
+
+    check(examples, sizeof examples / sizeof *examples);
+}
+
+Test(draft, takes_no_days_of_a_spreadsheet_for_unix_time)
+{
+    static const struct example examples[] = {
+        {{.table = "t"}, "time,v\n46035.33,1\n", "", "format that column as a date"},
+        {{.table = "t", .unit_ns = 1000000000},
+         "time,v\n46035.33,1\n46036,2\n",
+         "",
+         "format that column as a date"},
+        {{.table = "t", .unit_ns = 1000000000},
+         "time,v\n0,1\n46035,2\n",
+         "t v=1 -1769817600\nt v=2 -1769771565\n",
+         ""},
+    };
+
+    check(examples, sizeof examples / sizeof *examples);
+}
+
+Test(draft, takes_no_list_for_a_number)
+{
+    static const struct example examples[] = {
+        {{.table = "t"},
+         "time,v\n2026-01-31,\"118,118,118,118,118\"\n",
+         "t v=\"118,118,118,118,118\" 0\n",
+         ""},
+        {{.table = "t"},
+         "time,v\n2026-01-31,\"118,119,121\"\n",
+         "",
+         "end 0: column \"v\" has groups"},
+        {{.table = "t"},
+         "time,v\n2026-01-31,101\n2026-02-01,101 205\n",
+         "",
+         "end 0: column \"v\" has groups"},
+        {{.table = "t"},
+         "time,a,v\n2026-01-31,0.5,\"640,480\"\n",
+         "",
+         "end 0: column \"v\" has groups"},
+        {{.table = "t"},
+         "time,a,v\n2026-01-31,\"0,5\",\"640,500\"\n",
+         "t a=0.5,v=640.5 0\n",
+         "decimal comma"},
+        {{.table = "t"},
+         "time,v\n2026-01-31,\"98,102,101\"\n2026-02-01,\"101,99,100\"\n",
+         "t v=\"98,102,101\" 0\nt v=\"101,99,100\" 86400\n",
+         ""},
+        {{.table = "t"},
+         "time,v\n2026-01-31,100 001\n2026-02-01,99 999\n",
+         "t v=100001 0\nt v=99999 86400\n",
+         ""},
+        {{.table = "t"}, "time,v\n2026-01-31,\"118,119.5\"\n", "t v=118119.5 0\n", ""},
+        {{.table = "t", .decimal = '.'},
+         "time,v\n2026-01-31,\"118,119,121\"\n",
+         "t v=118119121 0\n",
+         ""},
+        {{.table = "t"}, "time,v:integer\n2026-01-31,118'119'121\n", "t v=118119121i 0\n", ""},
+        {{.table = "t"}, "time,v:string\n2026-01-31,101 205\n", "t v=\"101 205\" 0\n", ""},
+        {{.table = "old"},
+         "{\"time\":\"2026-01-31\",\"f\":\"101 205\"}",
+         "",
+         "lost 1: column \"f\": \"101 205\" may be a list"},
+    };
+
+    check(examples, sizeof examples / sizeof *examples);
+}
+
+Test(draft, keeps_every_digit_of_a_large_whole_number)
+{
+    static const struct example examples[] = {
+        {{.table = "t"},
+         "time,v\n2026-01-31,7\n2026-02-01,-9007199254740993\n",
+         "t v=7i 0\nt v=-9007199254740993i 86400\n",
+         ""},
+        {{.table = "t"}, "time,v\n2026-01-31,9007199254740992\n", "t v=9007199254740992 0\n", ""},
+        {{.table = "t"},
+         "{\"time\":\"2026-01-31\",\"a\":{\"b\":8949020000123456789},\"v\":18446744073709551615}",
+         "t v=18446744073709551615u,a_b=8949020000123456789i 0\n",
+         ""},
+        {{.table = "t"},
+         "time,v\n2026-01-31,89490200001234567891\n",
+         "t v=\"89490200001234567891\" 0\n",
+         ""},
+        {{.table = "t"},
+         "time,v\n2026-01-31,0.5\n2026-02-01,9007199254740993\n",
+         "t v=0.5 0\nt v_integer=9007199254740993i 86400\n",
+         "kept in \"v_integer\""},
+        /* Floats as a query prints them. */
+        {{.table = "old"},
+         "time,f\n2026-01-31,12345678901234567000\n",
+         "old f=1.2345678901234567e+19 0\n",
+         ""},
+        {{.table = "t"}, "time,v\n2026-01-31,100000000000000000000\n", "t v=1e+20 0\n", ""},
+    };
+
+    check(examples, sizeof examples / sizeof *examples);
+}
+
+Test(draft, stores_an_empty_or_missing_value_only_in_a_string_field)
+{
+    static const struct example examples[] = {
+        {{.table = "t"},
+         "time,s,v\n2026-01-31,E42,--\n2026-02-01,\"\",--\n",
+         "t s=\"E42\" 0\nt s=\"\" 86400\n",
+         "\"--\" and similar"},
+        {{.table = "old"},
+         "time,s,f,s2,s3\n2026-01-31,\"\",\"\",none,\n",
+         "old s=\"\",s2=\"none\" 0\n",
+         ""},
+        {{.table = "old"}, "{\"time\":\"2026-01-31\",\"s\":\"\",\"f\":\"\"}", "old s=\"\" 0\n", ""},
+        {{.table = "t"}, "time,a,b\n2026-01-31,\"\",1\n", "t b=1 0\n", ""},
+        {{.table = "old"}, "\"time\",\"s\",\"f\"\n\"2026-01-31\",\"\",\"1\"\n", "old f=1 0\n", ""},
     };
 
     check(examples, sizeof examples / sizeof *examples);
@@ -245,16 +388,21 @@ Test(draft, refuses_names_that_match_nothing)
 Test(draft, names_a_remedy_that_works)
 {
     static const struct example examples[] = {
+        {{.table = "copy"}, "name,tags,time,v\nt,,2026-01-31,1\n", "", "--table does not apply"},
+        {{.table = "t"},
+         "Year,Day,MST,sun\n2026,31,950,10.1123\n2026,31,951,10.1124\n",
+         "",
+         "--time A,B,C"},
         {{.table = "t"}, "time|a\n2026-01-31|1\n", "", "replace the delimiter"},
-        {{.table = "t", .time = "at"},
+        {{.table = "t", .time = "at", .zone = "UTC"},
          "at,v\nSat Jan 31 00:01:00 CET 2026,1\n",
          "",
          "--time-format reads other forms"},
-        {{.table = "t", .time = "at", .time_format = "%* %b %d %H:%M:%S %* %Y"},
+        {{.table = "t", .time = "at", .time_format = "%* %b %d %H:%M:%S %* %Y", .zone = "UTC"},
          "at,v\nSat Jan 31 00:01:00 CET 2026,1\n",
          "t v=1 60\n",
          ""},
-        {{.table = "t"},
+        {{.table = "t", .zone = "UTC"},
          "n;time;v\na;2026-01-31;1\n$RT_COUNT$;5;\n",
          "t n=\"a\",v=1 0\n",
          "the rows before it have dates"},
