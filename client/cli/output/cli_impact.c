@@ -5,6 +5,7 @@
 #include "client/cli/common/cli.h"
 #include "client/cli/output/cli_loss.h"
 #include "client/cli/output/cli_print.h"
+#include "client/common/protocol/explain.h"
 #include "client/lib/arrow/cursor.h"
 
 /* Positions in a row of the report. */
@@ -65,7 +66,7 @@ enum cli_impact cli_impact_tell(const char *command, struct millrace *m, struct 
     struct bytes text = {0};
     enum err err;
 
-    bytes_put_text(&text, "EXPLAIN ");
+    bytes_put_text(&text, EXPLAIN_READERS);
     bytes_put(&text, statement->data, statement->size);
     text.failed |= statement->failed;
     bytes_fini(statement);

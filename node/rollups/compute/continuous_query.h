@@ -62,7 +62,8 @@ MUST_CHECK enum err continuous_query_check_tables(const struct continuous_query 
  * Errors: ERR_INVALID. */
 MUST_CHECK enum err continuous_query_check_retention(const struct continuous_query *query,
                                                      uint64_t retention_ns);
-/** Whether the WHERE clause has a condition on time, which a continuous query ignores. */
+/** Whether the WHERE clause has a condition on time, which CREATE refuses. A query that an earlier
+ * release has stored may have one, and ignores it. */
 bool continuous_query_has_time(const struct continuous_query *query);
 
 /** Whether the query reads a table of this name in its source. */

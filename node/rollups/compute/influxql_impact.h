@@ -7,12 +7,14 @@
  *
  *     checks --> for each policy: a drop awaits the rollups --> its readers --> the statement
  *
- * The findings become the warnings of the statement. With EXPLAIN they become its rows, and nothing
- * is changed. That is how the CLI gets its report (cli_impact.h).
+ * The findings become the warnings of the statement. With EXPLAIN they become its rows, which are
+ * followed by those of influxql_removed.h, and nothing is changed. That is also how the CLI gets
+ * its report (cli_impact.h).
  *
  * Errors   A statement fails if it sets a retention that is too short for a continuous query, or if
- *          it drops rows whose rollups are still being computed. It never fails because the report
- *          cannot be made: a shard that does not respond becomes a finding.
+ *          it drops rows whose rollups are still being computed. A delete that names no policy
+ *          fails unless the rollups that it erases are known to have source rows. Apart from that,
+ *          a shard that does not respond only becomes a finding.
  * Thread   The job's.
  */
 #ifndef NODE_ROLLUPS_COMPUTE_INFLUXQL_IMPACT_H
@@ -24,5 +26,9 @@
  * influxql_job_cb. The schema must have been fetched with the continuous queries. Errors: those of
  * influxql_delete_new() and influxql_admin_new(). */
 MUST_CHECK enum err influxql_impact_new(const struct influxql_job *with, struct job **ret_job);
+
+/** Whether the statement is an EXPLAIN that counts rows, and so needs the schema's tables. One that
+ * begins with EXPLAIN_READERS does not. */
+bool influxql_impact_counts_rows(const struct influxql_statement *statement);
 
 #endif

@@ -2,6 +2,7 @@
 import csv
 import random
 import time
+from urllib.parse import urlencode
 
 import pytest
 
@@ -39,6 +40,39 @@ def assert_equal_after_a_round(cluster, node):
     wait_complete(cluster, time.time_ns(), "means")
     wanted = values(do(node, "plant", MEANS.format("") + " fill(none)"))
     assert wanted and not differences(values(do(node, "plant", "SELECT * FROM long.cpu GROUP BY *")), wanted)
+
+
+def test_explain_lists_each_policy_and_old_rollups_go_only_with_their_policy_named(make_cluster):
+    def removed(statement, database="plant"):
+        series = do(node, database, "EXPLAIN " + statement)["series"][-1]
+        return [tuple(row[:3]) for row in series["values"]]
+
+    def count(source):
+        return sum(values(do(node, "plant", f"SELECT count(row()) FROM {source}")).values())
+
+    cluster = make_cluster(nodes=1).start()
+    node = cluster.nodes[0]
+    do(node, "", SETUP)
+    write(node, lines(random.Random(1), range(0, 600, 30), "ab"))
+    wait_complete(cluster, time.time_ns(), "means")
+    both = [("plant/raw", "cpu", 80), ("plant/long", "cpu", 20)]
+    assert removed("DROP MEASUREMENT cpu") == removed("DROP DATABASE plant", "") == both
+    assert removed("DROP RETENTION POLICY long ON plant", "") == both[1:]
+    assert removed("ALTER RETENTION POLICY raw ON plant DURATION 1h", "") == both[:1]
+
+    pruning = f"DELETE FROM cpu WHERE time < {START + 300}s"
+    assert removed(pruning) == [("plant/raw", "cpu", 40)]
+    do(node, "plant", pruning)
+    for statement in "DROP MEASUREMENT cpu", "DROP SERIES WHERE host = 'a'", "DELETE FROM cpu":
+        assert 'erase rollups in "plant/long"' in results(node, "plant", statement)[0]["error"]
+    assert (count("cpu"), count("long.cpu")) == (40, 20)
+
+    # Pruning spares a rollup, unless its policy is named.
+    assert node.request(node.http, "/query?db=plant&rp=long", urlencode({"q": pruning}).encode())[0] == 200
+    assert (count("cpu"), count("long.cpu")) == (40, 10)
+    assert removed("DROP MEASUREMENT cpu", "plant/long") == [("plant/long", "cpu", 10)]
+    do(node, "plant/long", "DROP MEASUREMENT cpu")
+    assert (count("cpu"), count("long.cpu")) == (40, 0)
 
 
 def test_rollups_equal_the_raw_rows_after_late_rows_deletes_and_the_loss_of_the_leader(cluster):
@@ -80,12 +114,13 @@ def test_the_lifecycle_of_a_query_on_one_node(make_cluster, tmp_path):
     write(node, lines(rng, range(0, 7200, 10)))
     assert_equal_after_a_round(cluster, node)
 
-    # More rows than one batch holds; rejected rows fail the statement, and the others are stored.
+    # More rows than one batch holds; they are checked before any is stored.
     assert do(node, "plant", "SELECT * INTO long.copy FROM cpu GROUP BY *")["series"] == [
         {"name": "result", "columns": ["time", "written"], "values": [["1970-01-01T00:00:00Z", 8640]]}]
     assert [*values(do(node, "plant", "SELECT * FROM long.copy GROUP BY *")).items()] == [
         (("copy", *key[1:]), value) for key, value in values(do(node, "plant", "SELECT * FROM cpu GROUP BY *")).items()]
-    assert results(node, "plant", "SELECT count(v) AS v INTO long.copy FROM cpu")[0]["error"].endswith("dropped=1")
+    error = results(node, "plant", "SELECT count(v) AS v INTO long.copy FROM cpu")[0]["error"]
+    assert error.startswith("nothing was written: the row at 1970-01-01T00:00:00Z is beyond the retention"), error
 
     def applied_after_a_round():
         wait_complete(cluster, time.time_ns(), "means")

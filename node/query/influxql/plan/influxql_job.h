@@ -39,6 +39,7 @@ struct influxql_job {
     bool is_simple;                 /* Planning takes only brief steps: influxql_needs_little(). */
     bool has_places;                /* The client can resume the response. */
     const struct influxql_place *place; /* Where it resumes, or NULL. */
+    struct influxql_into_check *into;   /* Checks the plans of a SELECT INTO, or is NULL. */
     bool shares_snapshot; /* The query has begun a snapshot, which the statement must not end. */
 };
 

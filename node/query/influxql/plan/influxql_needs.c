@@ -80,6 +80,19 @@ static enum err note_source(void *ctx, const char *database, const char *policy,
     return named->tables.failed ? err_set(ERR_NO_MEMORY, "no memory for a query") : ERR_OK;
 }
 
+/* SELECT INTO compares its values with the types of the target. */
+static enum err note_target(struct named *named, const struct influxql_statement *statement)
+{
+    const struct influxql_source *into = statement->clauses.into;
+    const char *database = into->database[0] != '\0' ? into->database : statement->database;
+
+    if (into->table != NULL)
+        return note_source(named, database, into->policy, into->table->text);
+    if (named->database != NULL && strcmp(named->database, database) != 0)
+        named->database = "";
+    return ERR_OK;
+}
+
 /* The statements that find and remove a table with too many fields must not need those fields. */
 static bool needs_fields(const struct influxql_statement *statement)
 {
@@ -102,6 +115,8 @@ enum err influxql_needs_tables(const struct influxql_statement *statement, struc
     struct named named = {0};
     enum err err = influxql_from_each(statement, note_source, &named);
 
+    if (err == ERR_OK && statement->kind == INFLUXQL_SELECT && statement->clauses.into != NULL)
+        err = note_target(&named, statement);
     bytes_clear(names);
     if (err == ERR_OK && !named.all_tables) {
         struct slice *tables = (struct slice *)(void *)named.tables.data;

@@ -18,6 +18,7 @@
 #include "node/query/influxql/plan/influxql_tables.h"
 #include "node/query/influxql/plan/influxql_unknown.h"
 #include "node/query/influxql/plan/influxql_wide.h"
+#include "node/query/influxql/run/influxql_into_check.h"
 #include "node/query/influxql/run/influxql_subquery.h"
 #include "storage/base/check.h"
 
@@ -124,7 +125,8 @@ static enum err begin_plan(struct select *select)
     if (plan->clauses->sources->subquery != NULL)
         return influxql_subquery_new(&select->keys, &select->subquery);
     err = set_tables(select);
-    select->lists_tags = influxql_keys_want_tags(&select->keys);
+    select->lists_tags =
+        influxql_keys_want_tags(&select->keys) || (plan->with->into != NULL && plan->raw);
     select->tables_left = select->lists_tags ? plan->table_count : 0;
     return err;
 }
@@ -213,6 +215,9 @@ static enum err begin_work(struct select *select, struct influxql_plan *plan)
     if (err == ERR_OK && is_export(select, plan))
         job_end_snapshot(plan->with->env);
     if (err != ERR_OK || plan->term_count == 0 || plan->table_count == 0)
+        return err;
+    if (plan->with->into != NULL &&
+        (err = influxql_into_check_plan(plan->with->into, &keys)) != ERR_OK)
         return err;
     influxql_plan_check_types(plan);
     return plan->raw ? influxql_rows_new(plan, &select->work)

@@ -4,11 +4,14 @@
  */
 #include <criterion/criterion.h>
 #include <stdio.h>
+#include <stdlib.h>
 
+#include "client/common/protocol/explain.h"
 #include "node/query/influxql/influxql.h"
 #include "node/query/influxql/output/influxql_text.h"
 #include "node/rollups/compute/influxql_round.h"
 #include "tests/support/query_rig.h"
+#include "tests/support/seed.h"
 
 #define NOW_NS (INT64_C(1800000000) * 1000000000)
 
@@ -45,7 +48,10 @@ static const char *run_with(const char *text, query_rig_hook hook)
                  err_detail());
     cr_assert_lt(out.size, sizeof response);
     for (size_t i = 0; i < out.size; i++) {
-        if (out.data[i] != '\\')
+        if (out.size - i > 5 && memcmp(out.data + i, "\\u003", 5) == 0) { /* The signs < and >. */
+            response[size++] = out.data[i + 5] == 'c' ? '<' : '>';
+            i += 5;
+        } else if (out.data[i] != '\\')
             response[size++] = (char)(out.data[i] == '"' ? '\'' : out.data[i]);
     }
     response[size] = '\0';
@@ -86,7 +92,9 @@ static void run_round(const char *source)
 
 Test(influxql_impact, without_readers_there_is_no_report_and_explain_changes_nothing)
 {
-    cr_assert_str_eq(run("EXPLAIN DROP MEASUREMENT t"), "{'results':[{'statement_id':0}]}\n");
+    cr_assert_str_eq(run(EXPLAIN_READERS "DROP MEASUREMENT t"),
+                     "{'results':[{'statement_id':0}]}\n");
+    expect(run("EXPLAIN DROP MEASUREMENT t"), "readers", false);
     expect(run("SELECT count(v) FROM t"), ",3]", true);
     cr_assert_str_eq(run("DROP MEASUREMENT t"), "{'results':[{'statement_id':0}]}\n");
     expect(run("EXPLAIN SELECT v FROM u"), "EXPLAIN of this statement is not supported", true);
@@ -171,6 +179,117 @@ Test(influxql_impact, alter_has_the_checks_of_create)
            "'error':'drop continuous query 'q' first: the windows are wider", true);
     expect(run("EXPLAIN ALTER RETENTION POLICY autogen ON raw DURATION 3d"), "'refuses'", true);
     expect(run("EXPLAIN ALTER RETENTION POLICY autogen ON raw DURATION 4d"), "'refuses'", false);
+}
+
+Test(influxql_impact, explain_lists_the_removed_rows_and_the_range_that_it_understood)
+{
+    expect(
+        run("EXPLAIN DROP DATABASE raw"),
+        "'values':[['raw/autogen','t',3,'1970-01-01T00:00:01Z','2027-01-15T08:00:00Z','all "
+        "times'],['raw/autogen','u',1,'1970-01-01T00:00:01Z','1970-01-01T00:00:01Z','all times']]",
+        true);
+    expect(run("EXPLAIN ALTER RETENTION POLICY autogen ON raw DURATION 1d"),
+           "'t',2,'1970-01-01T00:00:01Z','1970-01-01T00:00:02Z','time < 2027-01-14T08:00:00Z']",
+           true);
+    expect(run("EXPLAIN DELETE FROM t WHERE time > 3s AND time < 1d"),
+           "[[null,null,0,null,null,'time >= 1970-01-01T00:00:03.000000001Z AND time < "
+           "1970-01-02T00:00:00Z']]",
+           true);
+    expect(run("EXPLAIN DELETE FIELD w FROM t, u"), "[['raw/autogen','t',1,", true);
+    expect(run("EXPLAIN DROP DATABASE long"), "[[null,null,0,", true);
+}
+
+/* The number after `before` in a response, or 0 if that is missing. */
+static long number_after(const char *response, const char *before)
+{
+    const char *at = strstr(response, before);
+
+    return at != NULL ? strtol(at + strlen(before), NULL, 10) : 0;
+}
+
+static long count_of(const char *table)
+{
+    char text[64];
+
+    (void)snprintf(text, sizeof text, "SELECT count(row()) FROM %s", table);
+    return number_after(run(text), "Z',");
+}
+
+Test(influxql_impact, explain_counts_exactly_the_rows_that_the_statement_then_removes)
+{
+    static const char *const statements[] = {
+        "DELETE FROM a WHERE id = '1'",
+        "DELETE FROM a, b WHERE id != '1' AND time >= 20s",
+        "DELETE FROM /^[ab]/ WHERE id =~ /[12]/ AND time > 10s AND time <= 30s",
+        "DELETE FROM a, b WHERE time < 25s",
+        "DELETE LOCAL FROM b WHERE id = '0' OR id = '3'",
+        "DELETE FROM a WHERE x::field > 4",
+        "DELETE FROM a, b WHERE y::field < 5 AND id = '2'",
+        "DELETE WHERE _name = 'b' AND time > 30s",
+        "DROP SERIES FROM a, b WHERE id = '2'",
+        "DROP MEASUREMENT b"};
+    uint64_t seed = seed_of_run("influxql_impact");
+
+    for (size_t i = 0; i < sizeof statements / sizeof *statements; i++) {
+        long a, b, total;
+        char text[128];
+
+        /* Rows have either field or both, and some are written twice, before and after a seal. */
+        for (unsigned n = 0; n < 400; n++) {
+            (void)snprintf(text, sizeof text, "%c,id=%u %c=%ui %u000000000", "ab"[n % 2],
+                           (unsigned)seed_below(&seed, 4), "xy"[seed_below(&seed, 2)],
+                           (unsigned)seed_below(&seed, 10), 1 + (unsigned)seed_below(&seed, 40));
+            query_rig_write(rig, "raw", slice_from_text(text));
+            if (n == 200)
+                query_rig_seal(rig);
+        }
+        a = count_of("a");
+        b = count_of("b");
+        total = a + b;
+        (void)snprintf(text, sizeof text, "EXPLAIN %s", statements[i]);
+        a -= number_after(run(text), "'a',");
+        b -= number_after(run(text), "'b',");
+        expect(run(statements[i]), "error", false);
+        cr_assert(a == count_of("a") && b == count_of("b") && a + b < total, "%s", statements[i]);
+    }
+}
+
+Test(influxql_impact, a_delete_of_all_tables_does_not_erase_rollups_whose_rows_are_gone)
+{
+    (void)run("CREATE CONTINUOUS QUERY q ON raw BEGIN SELECT sum(v) INTO sums FROM t "
+              "GROUP BY time(1m), * END");
+    run_round("raw");
+    expect(run("EXPLAIN DELETE FROM t, sums WHERE id = '1'"), "'refuses'", false);
+    expect(run("EXPLAIN DELETE FROM t, sums WHERE id = '1'"), "except those", false);
+    expect(run("EXPLAIN DELETE FROM t WHERE id = '1'"), "except those", true);
+    (void)run("DELETE FROM t WHERE time < 1d");
+    expect(run("EXPLAIN DELETE FROM t, sums WHERE id = '1'"), "'refuses'", true);
+    expect(run("DELETE FROM t, sums WHERE id = '1'"),
+           "'error':'this would also erase rollups in 'raw/autogen' from 1970-01-01T00:00:00Z",
+           true);
+    cr_assert_eq(count_of("t"), 1);
+    expect(run("DELETE FROM t, sums WHERE id = '1' AND time > 1d"), "error", false);
+    cr_assert_eq(count_of("sums"), 2);
+    expect(run("DROP MEASUREMENT sums"), "error", false);
+}
+
+static enum err fail_requests(void *ctx, struct job_env *env, enum job_next request)
+{
+    (void)ctx, (void)env;
+    return request == JOB_REQUEST ? err_set(ERR_CORRUPT, "a bad segment") : ERR_OK;
+}
+
+Test(influxql_impact, rows_that_cannot_be_counted_are_not_shown_as_none)
+{
+    const char *response = run_with("EXPLAIN DROP MEASUREMENT t", fail_requests);
+
+    expect(response, "[['raw/autogen','t',null,null,null,'all times']]", true);
+    expect(response, "could not be counted: a bad segment", true);
+    (void)run("CREATE CONTINUOUS QUERY q ON raw BEGIN SELECT sum(v) INTO sums FROM t "
+              "GROUP BY time(1m) END");
+    run_round("raw");
+    expect(run_with("DELETE FROM t, sums", fail_requests), "'error':'nothing was deleted", true);
+    cr_assert_eq(count_of("t"), 3);
 }
 
 static enum err fail_to_count(void *ctx, struct job_env *env, enum job_next request)

@@ -202,8 +202,7 @@ Test(influxql_round, rows_centuries_apart_take_few_steps_and_fill_adds_no_rows)
     put("t,host=a", 2, 9000000000);
     query_rig_write(rig, "raw", slice_from_text("t,host=a w=1i 0\nt v=1i 9223372036854775806"));
     create("q",
-           "SELECT sum(v), max(w) INTO long..t FROM t WHERE host = 'a' AND time > now() GROUP BY "
-           "time(1s) fill(9)");
+           "SELECT sum(v), max(w) INTO long..t FROM t WHERE host = 'a' GROUP BY time(1s) fill(9)");
     (void)settle("raw");
     cr_assert_str_eq(execute("SELECT sum, max FROM long..t"),
                      "name,tags,time,sum,max\nt,,-9000000000,1,9\nt,,0,9,1\nt,,9000000000,2,9\n");
@@ -676,6 +675,25 @@ Test(influxql_round, a_query_restores_what_the_clearing_of_another_has_removed)
     cr_assert_str_eq(sums(), HEAD "t,host=b,60,2\n");
 }
 
+Test(influxql_round, tables_that_would_overwrite_each_other_in_one_target_are_a_loss)
+{
+    struct result result;
+
+    put("t,host=a", 1, 0);
+    put("t,host=a", 2, 120);
+    put("u,host=a", 4, 60);
+    put("u,host=b", 8, 0);
+    create("q", "SELECT sum(v) INTO long..t FROM t, u GROUP BY time(1m), host");
+    result = run_with(request_for("raw"), NULL, NULL);
+    cr_assert_eq(result.reports[0].rejected, 0);
+    (void)settle("raw");
+    put("u,host=a", 16, 120);
+    result = run_with(request_for("raw"), NULL, NULL);
+    cr_assert_gt(result.reports[0].rejected, 0);
+    cr_assert_not_null(strstr(result.reports[0].rejection.detail, "overwrite each other"));
+    cr_assert_str_eq(sums(), HEAD "t,host=a,0,1\nt,host=a,60,4\nt,host=a,120,2\nt,host=b,0,8\n");
+}
+
 /* About 36 large deletes fill a mark, so that only the times of the later ones are known. */
 Test(influxql_round, deletes_that_do_not_fit_into_a_mark_keep_their_rollups_and_say_so)
 {
@@ -767,6 +785,7 @@ Test(influxql_round, what_cannot_stay_correct_is_refused_with_advice)
          "condition on a field"},
         {"SELECT sum(v) INTO u FROM t WHERE a = 'b' OR time > 0 GROUP BY time(1m)",
          "own time ranges"},
+        {"SELECT sum(v) INTO u FROM t WHERE time > now() - 1h GROUP BY time(1m)", "all times"},
         {"SELECT derivative(max(v)) INTO u FROM t GROUP BY time(1m)", "apply derivative() when"},
         {"SELECT 2 * integral(v) INTO u FROM t GROUP BY time(1m)", "beyond one window"},
         {"SELECT sum(v) INTO u FROM t GROUP BY time(1m) fill(previous)", "beyond one window"},
