@@ -4,7 +4,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "client/gateway/scrape/scrape_text.h"
+#include "client/common/formats/scrape_text.h"
 #include "storage/base/bytes.h"
 #include "storage/base/check.h"
 #include "storage/base/clk.h"

@@ -2,7 +2,7 @@
 #include <math.h>
 #include <stdio.h>
 
-#include "client/gateway/scrape/scrape_text.h"
+#include "client/common/formats/scrape_text.h"
 
 static struct scrape_text text;
 static struct scrape_sample sample;

@@ -1,4 +1,4 @@
-#include "client/gateway/scrape/scrape_text.h"
+#include "client/common/formats/scrape_text.h"
 
 #include <inttypes.h>
 #include <math.h>
@@ -55,6 +55,21 @@ static struct slice take_name(struct scrape_text *text, bool is_metric)
     return (struct slice){start, (size_t)(text->at - start)};
 }
 
+/* In the dialect, take whatever precedes `mark` as a name, unless a quote or a brace begins it. */
+static struct slice take_any_name(struct scrape_text *text, char mark)
+{
+    bool may_begin = text->is_dump && memchr("\"{}", peek(text), 3) == NULL;
+    const char *start = text->at;
+    const char *end = may_begin ? memchr(start, mark, (size_t)(text->end - start)) : NULL;
+
+    if (end == NULL)
+        return take_name(text, mark == '{');
+    text->at = end;
+    while (end > start && end[-1] == ' ')
+        end--;
+    return (struct slice){start, (size_t)(end - start)};
+}
+
 static void keep(struct scrape_text *text, struct scrape_sample *sample, char byte)
 {
     if (text->used < sizeof text->scratch)
@@ -63,7 +78,36 @@ static void keep(struct scrape_text *text, struct scrape_sample *sample, char by
         sample->is_too_large = true;
 }
 
-/* Take a string in quotes. A backslash that begins no escape sequence stands for itself. */
+/* Take what follows a backslash in a string of Go's strconv.Quote(). */
+static bool take_go_escape(struct scrape_text *text, struct scrape_sample *sample)
+{
+    static const char letters[] = "abfnrtv\\\"", meanings[] = "\a\b\f\n\r\t\v\\\"";
+    char letter = *text->at++, digits[9] = "", bytes[4];
+    const char *found = memchr(letters, letter, sizeof letters - 1);
+    size_t count = letter == 'x' ? 2 : letter == 'u' ? 4 : letter == 'U' ? 8 : 0, size = 1;
+    unsigned long code;
+
+    if (found != NULL) {
+        keep(text, sample, meanings[found - letters]);
+        return true;
+    }
+    if (count == 0 || (size_t)(text->end - text->at) < count)
+        return false;
+    memcpy(digits, text->at, count);
+    text->at += count;
+    code = strtoul(digits, NULL, 16);
+    if (strspn(digits, "0123456789abcdefABCDEF") != count || code > 0x10ffff)
+        return false;
+    bytes[0] = (char)code;
+    if (letter != 'x')
+        size = utf8_encode((uint32_t)code, bytes);
+    for (size_t i = 0; i < size; i++)
+        keep(text, sample, bytes[i]);
+    return true;
+}
+
+/* Take a string in quotes. Except in the dialect, a backslash that begins no escape sequence stands
+ * for itself. */
 static bool take_string(struct scrape_text *text, struct scrape_sample *sample, struct slice *ret)
 {
     size_t start = text->used;
@@ -73,6 +117,11 @@ static bool take_string(struct scrape_text *text, struct scrape_sample *sample, 
     while (text->at < text->end && *text->at != '"') {
         char byte = *text->at++;
 
+        if (byte == '\\' && text->at < text->end && text->is_dump) {
+            if (!take_go_escape(text, sample))
+                return false;
+            continue;
+        }
         if (byte == '\\' && text->at < text->end && memchr("n\\\"", *text->at, 3) != NULL) {
             byte = *text->at++;
             byte = (char)(byte == 'n' ? '\n' : byte);
@@ -150,6 +199,11 @@ static const char *add_label(struct scrape_text *text, struct scrape_sample *sam
 
     if (sample->is_too_large || label.value.size == 0)
         return NULL;
+    if (is_repeat && text->is_dump && sample->name.size == 0) {
+        sample->name = label.value;
+        sample->has_name_label = true;
+        return NULL;
+    }
     for (uint32_t i = 0; i < sample->label_count; i++)
         is_repeat |= slice_equal(sample->labels[i].name, label.name);
     if (is_repeat || label.name.size == 0)
@@ -169,7 +223,7 @@ static const char *read_labels(struct scrape_text *text, struct scrape_sample *s
     const char *expected = NULL;
 
     while (expected == NULL && !take(text, '}')) {
-        struct tag label = {.name = take_name(text, false)};
+        struct tag label = {.name = take_any_name(text, '=')};
         bool is_quoted = label.name.size == 0;
 
         if (is_quoted && !take_string(text, sample, &label.name))
@@ -191,13 +245,17 @@ static const char *read_value(struct scrape_text *text, struct scrape_sample *sa
     struct slice time;
     double value;
 
+    sample->is_histogram = sample->has_name_label && peek(text) == '{';
+    if (sample->is_histogram)
+        return NULL;
     if (!parse_float(take_word(text), &value))
         return "a number as the value";
     sample->bits = isnan(value) ? NAN_BITS : float_to_bits(value);
-    time = take_word(text);
+    sample->time = time = take_word(text);
     sample->has_time = time.size > 0;
-    if (sample->has_time && (decimal_read(time.data, text->at, &decimal) != text->at ||
-                             !decimal_to_int(&decimal, &sample->time_ms)))
+    if (sample->has_time && !text->is_dump &&
+        (decimal_read(time.data, text->at, &decimal) != text->at ||
+         !decimal_to_int(&decimal, &sample->time_ms)))
         return "whole milliseconds as the timestamp";
     return peek(text) == '\n' ? NULL : "nothing after the timestamp";
 }
@@ -213,14 +271,15 @@ static const char *read_sample(struct scrape_text *text, struct scrape_sample *s
         return "no carriage return at the end";
     text->used = 0;
     sample->label_count = 0;
-    sample->is_too_large = false;
-    sample->name = take_name(text, true);
+    sample->is_too_large = sample->has_name_label = false;
+    sample->name = take_any_name(text, '{');
     if (take(text, '{'))
         expected = read_labels(text, sample);
     else if (text->at == line.data + sample->name.size && text->at < text->end)
         sample->name.size = 0; /* As in a-1, whose value must not become -1. */
     if (expected == NULL && sample->name.size == 0 && !sample->is_too_large)
         expected = "the name of a metric";
+    sample->head = (struct slice){line.data, (size_t)(text->at - line.data)};
     return expected != NULL ? expected : read_value(text, sample);
 }
 
@@ -241,6 +300,7 @@ void scrape_text_init(struct scrape_text *text, struct slice body)
 {
     text->rest = body;
     text->line = 0;
+    text->is_dump = false;
     text->bound_label = "";
 }
 
@@ -266,4 +326,20 @@ enum err scrape_text_next(struct scrape_text *text, struct scrape_sample *sample
         }
     }
     return ERR_END;
+}
+
+enum err scrape_text_read_dumped(struct scrape_text *text, struct slice line,
+                                 struct scrape_sample *sample)
+{
+    const char *expected;
+
+    text->at = line.data;
+    text->end = line.data + line.size;
+    text->bound_label = "";
+    text->is_dump = true;
+    if (peek(text) == '#' || peek(text) == '\n')
+        return ERR_END;
+    expected = read_sample(text, sample);
+    return expected == NULL ? ERR_OK
+                            : err_set(ERR_INVALID, "expected %s: %s", expected, quote(line).text);
 }

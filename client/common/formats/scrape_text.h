@@ -9,11 +9,17 @@
  * the TYPE of a histogram or summary, `le` or `quantile` is rewritten as a float, such as "1.0".
  * Other comments are skipped without being checked.
  *
+ * `promtool tsdb dump` and `dump-openmetrics` print a dialect. The metric may be the label
+ * __name__, strings have the escapes of Go, and a name may lack the quotes that it needs:
+ *
+ *     {__name__="oven.temp", "hall.name"="a\tb"} 7 1700000000000
+ *     oven.temp{hall.name="a\tb"} 7 1700000000.000
+ *
  * Memory   Nothing is allocated. A sample borrows from the text and the parser until the next call.
  * Thread   One at a time.
  */
-#ifndef CLIENT_GATEWAY_SCRAPE_SCRAPE_TEXT_H
-#define CLIENT_GATEWAY_SCRAPE_SCRAPE_TEXT_H
+#ifndef CLIENT_COMMON_FORMATS_SCRAPE_TEXT_H
+#define CLIENT_COMMON_FORMATS_SCRAPE_TEXT_H
 
 #include "storage/base/types.h"
 
@@ -24,7 +30,13 @@ struct scrape_sample {
     bool is_too_large; /* No series can have that many or such long labels, so some are missing. */
     uint64_t bits;     /* The value, a float. It is never a staleness marker. */
     bool has_time;
-    int64_t time_ms;
+    int64_t time_ms; /* It is not set in the dialect. */
+
+    /* Only for the dialect. */
+    struct slice head;   /* The text of the name and the labels. */
+    struct slice time;   /* The text of the timestamp, which is not checked. */
+    bool has_name_label; /* The metric is the label __name__. */
+    bool is_histogram;   /* The value is a native histogram, so `bits` and `time` are not set. */
 };
 
 struct scrape_text {
@@ -32,6 +44,7 @@ struct scrape_text {
     struct slice rest;       /* The lines after it. */
     uint32_t line;           /* Its number, from 1. */
     const char *bound_label; /* The label that the last TYPE makes a float, or "". */
+    bool is_dump;            /* The line is in the dialect. */
     size_t used;             /* The bytes of `scratch` that the current sample has taken. */
     char scratch[KEY_SIZE_MAX];
 };
@@ -41,5 +54,10 @@ void scrape_text_init(struct scrape_text *text, struct slice body);
 
 /** Read the next sample. ERR_END; ERR_INVALID, which names the line. */
 MUST_CHECK enum err scrape_text_next(struct scrape_text *text, struct scrape_sample *sample);
+
+/** Read one line of the dialect, without its line end. This needs no scrape_text_init(). ERR_END:
+ * it is blank or a comment; ERR_INVALID. */
+MUST_CHECK enum err scrape_text_read_dumped(struct scrape_text *text, struct slice line,
+                                            struct scrape_sample *sample);
 
 #endif
