@@ -24,7 +24,7 @@ def prometheus(folder: pathlib.Path, port: int, **config: Any) -> Iterator[None]
     (folder / "prometheus.yml").write_text(json.dumps(config))
     with open(folder / "log", "wb") as log, subprocess.Popen(
             ["prometheus", f"--config.file={folder}/prometheus.yml", f"--storage.tsdb.path={folder}/data",
-             f"--web.listen-address=127.0.0.1:{port}"], stderr=log) as process:
+             f"--web.listen-address=127.0.0.1:{port}", "--web.enable-admin-api"], stderr=log) as process:
         try:
             wait_until(ready, "Prometheus does not start")
             yield

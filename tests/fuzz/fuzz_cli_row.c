@@ -99,8 +99,8 @@ static bool fits_a_site(const struct line *row)
 
 static enum err check_row(void *ctx, const struct line *row, bool any_bytes)
 {
-    static const struct intake_sink sink = {NULL,   no_tags, keep_types, compare_row,
-                                            on_bad, on_note, on_bad,     keep_types};
+    static const struct intake_sink sink = {NULL,    no_tags, keep_types, compare_row, on_bad,
+                                            on_note, on_bad,  keep_types, NULL};
     static const struct intake_options options;
     struct cli_row_printer printer = {.format = CLI_ROW_JSONL};
     struct intake *second;
@@ -140,8 +140,8 @@ static void read_file(const uint8_t *data, size_t size, struct bytes *text)
 
 static void read_rows(uint8_t choice, const struct bytes *text)
 {
-    static const struct intake_sink sink = {NULL,   no_tags, keep_types, check_row,
-                                            on_bad, on_note, on_bad,     keep_types};
+    static const struct intake_sink sink = {NULL,    no_tags, keep_types, check_row, on_bad,
+                                            on_note, on_bad,  keep_types, NULL};
     static const char *const tags[] = {"host"};
     struct intake_options options = {.table = choice & 2 ? NULL : "t",
                                      .tags = choice & 4 ? tags : NULL,

@@ -62,6 +62,27 @@ enum err cli_dump_check(struct cli_dump *dump, const struct dump_policy *policy)
     return ERR_OK;
 }
 
+enum err cli_dump_check_single(struct cli_dump *dump, const struct dump_policy *policy)
+{
+    if (!dump->has_renamed)
+        dump->renamed = *policy;
+    dump->has_renamed = true;
+    if (cli_dump_scope(&dump->renamed) == cli_dump_scope(policy))
+        return ERR_OK;
+    return err_set(ERR_CANCELED, "the dump has several databases or retention policies, whose rows "
+                                 "would replace each other: use millrace import, which keeps them "
+                                 "apart");
+}
+
+uint64_t cli_dump_scope(const struct dump_policy *policy)
+{
+    const char *name = policy->name[0] != '\0' ? policy->name : AUTOGEN;
+    uint64_t hashes[] = {key_hash(policy->database, strlen(policy->database)),
+                         key_hash(name, strlen(name))};
+
+    return key_hash(hashes, sizeof hashes) | 1;
+}
+
 static enum err look_up(struct millrace *m, const char *database, const char *policy,
                         struct existing *ret_existing)
 {
@@ -164,6 +185,30 @@ enum err cli_dump_declare(struct cli_dump *dump, struct millrace *m,
     return err;
 }
 
+static void name_target(const char *database, const struct dump_policy *policy,
+                        const struct existing *existing, char ret_target[CLI_DUMP_TARGET_SIZE])
+{
+    if (existing->is_default || policy->name[0] == '\0')
+        (void)snprintf(ret_target, CLI_DUMP_TARGET_SIZE, "%s", database);
+    else
+        (void)snprintf(ret_target, CLI_DUMP_TARGET_SIZE, "%s/%s", database, policy->name);
+}
+
+enum err cli_dump_find(const struct cli_dump *dump, struct millrace *m,
+                       const struct dump_policy *policy, char ret_target[CLI_DUMP_TARGET_SIZE],
+                       bool *ret_exists)
+{
+    const char *database = database_of(dump, policy);
+    struct existing existing = {.has_policy = true, .is_default = true};
+    enum err err = is_pinned(dump, policy) ? ERR_OK : look_up(m, database, policy->name, &existing);
+
+    if (err != ERR_OK)
+        return err;
+    name_target(database, policy, &existing, ret_target);
+    *ret_exists = existing.has_policy;
+    return ERR_OK;
+}
+
 enum err cli_dump_select(struct cli_dump *dump, struct millrace *m,
                          const struct dump_policy *policy, char ret_target[CLI_DUMP_TARGET_SIZE])
 {
@@ -176,10 +221,7 @@ enum err cli_dump_select(struct cli_dump *dump, struct millrace *m,
         err = provide(m, database, policy, &existing);
     if (err != ERR_OK)
         return err;
-    if (existing.is_default || policy->name[0] == '\0')
-        (void)snprintf(ret_target, CLI_DUMP_TARGET_SIZE, "%s", database);
-    else
-        (void)snprintf(ret_target, CLI_DUMP_TARGET_SIZE, "%s/%s", database, policy->name);
+    name_target(database, policy, &existing, ret_target);
     expires = existing.duration[0] != '\0' && strcmp(existing.duration, "0s") != 0;
     cli_error("import", 0, "%s: rows of \"%s\", retention policy \"%s\", go to \"%s\"%s%s",
               expires ? "warning" : "note", quote(slice_from_text(policy->database)).text,

@@ -27,6 +27,12 @@ struct cli_dump {
 /** Check that --db merges this policy with none that was checked before. */
 MUST_CHECK enum err cli_dump_check(struct cli_dump *dump, const struct dump_policy *policy);
 
+/** The same for a command that has a single destination, whatever its --db. */
+MUST_CHECK enum err cli_dump_check_single(struct cli_dump *dump, const struct dump_policy *policy);
+
+/** A number that tells policies apart. It is not 0. */
+uint64_t cli_dump_scope(const struct dump_policy *policy);
+
 /** Check all policies against --db, and then create those that are missing. */
 MUST_CHECK enum err cli_dump_declare(struct cli_dump *dump, struct millrace *m,
                                      const struct dump_policy *policies, size_t count);
@@ -35,5 +41,10 @@ MUST_CHECK enum err cli_dump_declare(struct cli_dump *dump, struct millrace *m,
 MUST_CHECK enum err cli_dump_select(struct cli_dump *dump, struct millrace *m,
                                     const struct dump_policy *policy,
                                     char ret_target[CLI_DUMP_TARGET_SIZE]);
+
+/** As cli_dump_select(), but without a change or a message. */
+MUST_CHECK enum err cli_dump_find(const struct cli_dump *dump, struct millrace *m,
+                                  const struct dump_policy *policy,
+                                  char ret_target[CLI_DUMP_TARGET_SIZE], bool *ret_exists);
 
 #endif

@@ -13,10 +13,11 @@
 #include "storage/text/zone.h"
 
 static const char usage[] =
-    "millrace import [options] [FILE|-]...  import CSV, JSON or an export (default: stdin)\n"
+    "millrace import [options] [FILE|-]...  import CSV, JSON or a dump (default: stdin)\n"
     "\n" CLI_CONNECT_HELP
-    "  --format NAME           lp (line protocol), csv, jsonl (also JSON arrays)\n"
-    "                          (default: from the file name; otherwise csv with --table, or lp)\n"
+    "  --format NAME           lp (line protocol), csv, jsonl (also JSON arrays), promtool\n"
+    "                          (default: from the file name; otherwise csv with --table, or lp;\n"
+    "                          the texts of promtool are recognized)\n"
     "  --table NAME            table for rows that do not specify one\n"
     "  --tags NAME[,...]       tag columns, in addition to the table's existing tags; --tags ''\n"
     "                          lets the last of several rows with one series and timestamp win\n"
@@ -33,27 +34,32 @@ static const char usage[] =
     "  --precision UNIT        unit of numeric timestamps: ns, us, ms, s, m, h (default: ns for\n"
     "                          lp; otherwise the unit that yields a year from 1990 to "
     "2099)\n" CLI_STORE_ENCODING_HELP
+    "  --replace               overwrite stored values that differ from those of the input\n"
     "  --dry-run               print what was understood, and store nothing\n"
     "  --timeout DURATION      fail after this long without a response (default: 120s)\n"
     "  --json                  print the summary as JSON on standard output\n"
     "\n"
-    "Reads files saved by spreadsheets and exports from InfluxDB and VictoriaMetrics, with or\n"
-    "without gzip. Files from Campbell (TOA5) and HOBO loggers are recognized.\n"
+    "Reads files saved by spreadsheets, exports from InfluxDB and VictoriaMetrics, and the output\n"
+    "of promtool tsdb dump and dump-openmetrics, with or without gzip. Files from Campbell\n"
+    "(TOA5) and HOBO loggers are recognized.\n"
     "\n"
     "A dump from influx_inspect export keeps its databases and retention policies; --db renames\n"
     "its database if it has only one. Other rows are written to the database given by --db, which\n"
     "is created if it has never existed.\n"
     "\n"
-    "For CSV and JSON, the import prints the columns, types and times that it has understood. A\n"
-    "value that does not fit its field is kept in another, such as NAME_string. Invalid lines are\n"
-    "reported and skipped, the others are stored, and the exit code is 1. Rows that replace each\n"
-    "other fail as well. An import can be interrupted and repeated at any time: rows with the\n"
-    "same series and timestamp are stored only once.\n"
+    "The import prints the columns, types and times that it has understood. A value that does\n"
+    "not fit its field is kept in another, such as NAME_string. Invalid lines are reported and\n"
+    "skipped, the others are stored, and the exit code is 1.\n"
+    "\n"
+    "Without --replace, an import that would change a stored value stores nothing, and exits with\n"
+    "2. A pipe is checked in batches, and stops before the first such batch. An import can be\n"
+    "interrupted and repeated at any time: equal values are stored only once.\n"
     "\n"
     "Examples\n"
     "  millrace import --db plant plant.jsonl.gz\n"
     "  millrace import --table climate --tags room --zone Europe/Berlin readings.csv\n"
     "  millrace import --table power --tag meter=7 --time-format '%Y%m%d%H' --dry-run 7.csv\n"
+    "  promtool tsdb dump /var/lib/prometheus | millrace import --db metrics\n"
     "  millrace export --db plant | millrace import --node other:7400 --db plant\n"
     "\n" CLI_EXIT_HELP;
 
@@ -87,8 +93,12 @@ static int parse_time_format(const struct cli_option *option, char *value)
 
 static int parse_format(const struct cli_option *option, char *value)
 {
-    if (!cli_row_format(strcmp(value, "json") == 0 ? "jsonl" : value, option->ctx))
-        return cli_option_refuse(option, value, "expected " CLI_ROW_FORMATS);
+    struct cli_store_options *store = option->ctx;
+
+    store->is_promtool = strcmp(value, "promtool") == 0;
+    if (!store->is_promtool &&
+        !cli_row_format(strcmp(value, "json") == 0 ? "jsonl" : value, &store->format))
+        return cli_option_refuse(option, value, "expected lp, csv, jsonl or promtool");
     return CLI_OK;
 }
 
@@ -185,17 +195,18 @@ static int settle_format(struct cli_store_options *options, char **names, int co
 int cli_import(int argc, char **argv)
 {
     struct cli_store_options store = {
-        .command = "import", .connect = {.timeout_ms = 120000}, .reads_dumps = true};
+        .command = "import", .connect = {.timeout_ms = 120000}, .is_import = true};
     struct cli_list omitted = {0};
     const struct cli_option options[] = {
         CLI_STORE_OPTIONS(&store),
-        {"format", .parse = parse_format, .ctx = &store.format},
+        {"format", .parse = parse_format, .ctx = &store},
         {"table", .parse = parse_table, .ctx = &store.read},
         {"tags", .parse = parse_tags, .repeats = true, .ctx = &store.read},
         {"time", .parse = parse_time, .ctx = &store.read},
         {"tag", .parse = parse_tag, .repeats = true, .ctx = &store.read},
         {"omit", .list = &omitted},
         {"time-format", .parse = parse_time_format, .ctx = &store.read},
+        {"replace", .flag = &store.read.replaces},
         {"dry-run", .flag = &store.dry_run},
         {"zone", .parse = parse_zone, .ctx = &store.read},
         {"dates", .parse = parse_dates, .ctx = &store.read},

@@ -1,24 +1,23 @@
 #include "client/cli/data/cli_store.h"
 
-#include <errno.h>
-#include <fcntl.h>
 #include <inttypes.h>
 #include <pthread.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/stat.h>
 #include <unistd.h>
 
 #include "client/cli/common/cli.h"
 #include "client/cli/common/cli_progress.h"
+#include "client/cli/data/cli_columns.h"
 #include "client/cli/data/cli_dump.h"
-#include "client/cli/data/cli_influxql.h"
+#include "client/cli/data/cli_guard.h"
+#include "client/cli/data/cli_input.h"
 #include "client/cli/data/cli_understood.h"
 #include "client/cli/output/cli_file.h"
 #include "client/cli/read/dump.h"
 #include "client/cli/read/logger.h"
+#include "client/cli/read/promtool.h"
 #include "client/cli/read/source.h"
-#include "client/lib/client_policy.h"
 #include "client/lib/lines.h"
 #include "client/millrace.h"
 #include "storage/base/clk.h"
@@ -30,6 +29,7 @@
 
 enum {
     SURVEY_MS = 500, /* The survey of a pipe reads what arrives within this time. */
+    HOLD_MS = 500,   /* The rows of a slow pipe wait this long for their comparison. */
     /* Several files are all checked before the first is stored, up to this many bytes. */
     PREVIEW_SIZE = 8 << 20,
     COLUMNS_SHOWN = 40,
@@ -53,20 +53,27 @@ struct store_run {
     char target[CLI_DUMP_TARGET_SIZE];   /* The database of `m`, if a dump has chosen it. */
     uint64_t stored_rows, stored_points; /* Stored through the connections before `m`. */
     uint64_t rows, bad, lost, notes;
-    uint64_t dry_points; /* The values that a dry run would store. */
-    uint64_t previewed;  /* The bytes that have been checked in advance. */
-    bool is_preview;     /* Files are only surveyed. */
-    uint64_t bytes;      /* The size of the earlier files. */
+    uint64_t dry_points;    /* The values that a dry run would store. */
+    uint64_t previewed;     /* The bytes that have been checked in advance. */
+    bool is_target_missing; /* The dump's destination has not been created, so `m` is another. */
+    bool is_empty;          /* The database of --db had no tables at the start. */
+    struct cli_guard guard; /* Its pass is that of the files. */
+    uint64_t bytes;         /* The size of the earlier files. */
     uint64_t started_ns;
     struct intake_options read;
-    struct intake *intake;   /* Owned. For CSV and JSON. */
+    struct intake_sink sink, survey_sink;
+    struct intake *intake;   /* Owned: that of the present pass. */
     struct intake *surveyed; /* Owned: the one that has surveyed all files, or NULL. */
 
     /* The file that is being read. */
     const char *name;
     enum cli_row_format format;
-    struct lines lines; /* For line protocol. */
+    bool is_promtool;       /* The format is that of lines, but they are samples. */
+    enum intake_step step;  /* For lines and samples. */
+    enum encoding encoding; /* Of the lines. */
+    struct lines lines;     /* For line protocol. */
     struct dump dump;
+    struct promtool promtool;
     bool doubted; /* The user was told that its precision looks wrong. */
 
     /* Written by the client library's thread, under `mutex`. */
@@ -74,6 +81,12 @@ struct store_run {
     struct refusal refusals[ERR_COUNT];
     bool hopeless; /* The error does not concern just one row, so all others would fail too. */
 };
+
+/* The earlier passes report nothing but what stops the import. */
+static bool is_storing(const struct store_run *run)
+{
+    return run->guard.pass == CLI_GUARD_STORE && run->step == INTAKE_STORE;
+}
 
 /* ---- Responses ---- */
 
@@ -111,7 +124,7 @@ static void name_bad(void *ctx, uint64_t line)
 {
     struct store_run *run = ctx;
 
-    if (run->bad++ < BAD_NAMED_MAX)
+    if (is_storing(run) && run->bad++ < BAD_NAMED_MAX)
         cli_error(run->options->command, 0, "%s: line %" PRIu64 ": %s", run->name, line,
                   err_detail());
 }
@@ -120,7 +133,7 @@ static void name_lost(void *ctx, uint64_t line)
 {
     struct store_run *run = ctx;
 
-    if (run->lost++ < BAD_NAMED_MAX)
+    if (is_storing(run) && run->lost++ < BAD_NAMED_MAX)
         cli_error(run->options->command, 0, "%s: line %" PRIu64 ": %s", run->name, line,
                   err_detail());
 }
@@ -129,25 +142,31 @@ static void note(void *ctx, uint64_t line, const char *text)
 {
     struct store_run *run = ctx;
 
-    if (!run->is_preview && run->notes++ < NOTES_MAX)
+    if (is_storing(run) && run->notes++ < NOTES_MAX)
         cli_error(run->options->command, 0, "%s: line %" PRIu64 ": note: %s", run->name, line,
                   text);
 }
 
 /* ---- Line protocol ------------------------------------------------------------------------- */
 
-static void on_good_line(void *ctx, uint32_t number)
+static void doubt_time(struct store_run *run, uint32_t number)
 {
-    struct store_run *run = ctx;
     const struct line *line = run->lines.line;
     char doubt[EPOCH_DOUBT_SIZE];
 
-    run->rows++;
     if (!run->doubted && line->has_time &&
         epoch_doubt(line->time_ns, run->lines.parser.time_unit_ns, doubt)) {
         run->doubted = true;
         note(run, number, doubt);
     }
+}
+
+static void on_good_line(void *ctx, uint32_t number)
+{
+    struct store_run *run = ctx;
+
+    run->rows++;
+    doubt_time(run, number);
 }
 
 /* Report the line, and the cause if that affects the whole file. */
@@ -158,7 +177,7 @@ static void on_bad_line(void *ctx, uint32_t number)
     const char *blank;
     int64_t ns;
 
-    if (run->m->encoding == ENCODING_UTF8 && encoding_valid(raw) < raw.size)
+    if (run->encoding == ENCODING_UTF8 && encoding_valid(raw) < raw.size)
         (void)intake_reject_encoding(raw);
     name_bad(run, number);
     while (raw.size > 0 && (unsigned char)raw.data[raw.size - 1] <= ' ')
@@ -182,21 +201,26 @@ static void on_bad_line(void *ctx, uint32_t number)
     }
 }
 
-/* As lines_write(), for a dry run. */
-static enum err check_lines(struct store_run *run, struct slice text, bool more, size_t *ret_used)
+/* As lines_write(), but through the intake. */
+static enum err import_lines(struct store_run *run, struct slice text, bool more, size_t *ret_used)
 {
     struct line_parser *parser = &run->lines.parser;
-    enum err err;
+    struct line *line = run->lines.line;
+    int64_t now_ns = clk_wall_ns();
+    enum err err = ERR_OK;
 
     line_parser_feed(parser, text.data, text.size, parser->lines);
     parser->more = more;
-    parser->encoding = run->m->encoding;
-    while ((err = line_parser_next(parser, run->lines.line)) != ERR_END && err != ERR_NO_MEMORY) {
+    parser->encoding = run->encoding;
+    while (err == ERR_OK && (err = line_parser_next(parser, line)) != ERR_END) {
         if (err == ERR_OK) {
-            run->dry_points += run->lines.line->field_count;
-            on_good_line(run, parser->number);
-        } else {
+            line->time_ns = line->has_time ? line->time_ns : now_ns;
+            doubt_time(run, parser->number);
+            err = intake_take(run->intake, run->step, line, parser->number,
+                              run->encoding == ENCODING_BYTES);
+        } else if (err != ERR_NO_MEMORY) {
             on_bad_line(run, parser->number);
+            err = ERR_OK;
         }
     }
     *ret_used = (size_t)(parser->at - text.data);
@@ -210,9 +234,10 @@ static enum err store_lines(void *ctx, struct slice text, bool more, size_t *ret
 
     if (mark != NULL && !run->options->has_encoding &&
         memmem(mark, text.size - (size_t)(mark - text.data), CLI_ROW_BYTES, strlen(CLI_ROW_BYTES)))
-        run->m->encoding = ENCODING_BYTES;
-    if (run->options->dry_run)
-        return check_lines(run, text, more, ret_used);
+        run->encoding = ENCODING_BYTES;
+    if (run->options->is_import)
+        return import_lines(run, text, more, ret_used);
+    run->m->encoding = run->encoding;
     run->lines.now_ns = clk_wall_ns();
     return lines_write(&run->lines, run->m, text.data, text.size, more, ret_used);
 }
@@ -228,6 +253,28 @@ static bool begins_with_line(struct store_run *run, struct slice text)
     good = line_parser_next(&parser, run->lines.line) == ERR_OK && run->lines.line->has_time;
     line_parser_fini(&parser);
     return good;
+}
+
+/* ---- Samples of Prometheus ----------------------------------------------------------------- */
+
+static enum err import_samples(struct store_run *run, struct slice text, bool more,
+                               size_t *ret_used)
+{
+    struct promtool *reader = &run->promtool;
+    struct slice rest = text;
+    enum err err = ERR_OK;
+
+    while (err == ERR_OK &&
+           (err = promtool_next(reader, &rest, more, run->lines.line)) != ERR_END) {
+        if (err == ERR_OK) {
+            err = intake_take(run->intake, run->step, run->lines.line, reader->line, false);
+        } else if (err != ERR_CORRUPT) {
+            name_bad(run, reader->line);
+            err = ERR_OK;
+        }
+    }
+    *ret_used = text.size - rest.size;
+    return err == ERR_END ? ERR_OK : err;
 }
 
 /* ---- Dumps of InfluxDB --------------------------------------------------------------------- */
@@ -260,34 +307,71 @@ static enum err switch_target(struct store_run *run, const char *target)
     return ERR_OK;
 }
 
+static void expect_rows(void *ctx, struct slice table, int64_t first_ns, int64_t last_ns)
+{
+    struct store_run *run = ctx;
+
+    cli_guard_expect(&run->guard, table, (struct cli_vacancy_range){first_ns, last_ns});
+}
+
+/* Send the rows that follow to a target. With `is_missing`, it has yet to be created. */
+static enum err aim(struct store_run *run, const char *target, uint64_t scope, bool is_missing)
+{
+    enum err err = is_missing ? ERR_OK : switch_target(run, target);
+    bool is_unguarded = is_missing || run->read.replaces || (scope == 0 && run->is_empty);
+
+    run->is_target_missing = is_missing;
+    run->guard.m = is_unguarded ? NULL : run->m;
+    run->guard.scope = scope;
+    run->survey_sink.expect = is_unguarded ? NULL : expect_rows;
+    intake_set_scope(run->intake, scope);
+    return err;
+}
+
+/* `millrace write` has one destination, so it must not merge the policies of a dump. */
+static enum err check_policy(struct store_run *run, const struct dump_policy *policy)
+{
+    return run->options->is_import ? cli_dump_check(&run->destinations, policy)
+                                   : cli_dump_check_single(&run->destinations, policy);
+}
+
 static enum err on_declare(void *ctx, const struct dump_policy *policies, size_t count)
 {
     struct store_run *run = ctx;
     enum err err = ERR_OK;
 
-    for (size_t i = 0; run->options->dry_run && i < count && err == ERR_OK; i++)
-        err = cli_dump_check(&run->destinations, &policies[i]);
-    return !run->options->reads_dumps || run->options->dry_run
-               ? err
-               : cli_dump_declare(&run->destinations, run->m, policies, count);
+    if (run->options->is_import && is_storing(run) && !run->options->dry_run)
+        return cli_dump_declare(&run->destinations, run->m, policies, count);
+    for (size_t i = 0; i < count && err == ERR_OK; i++)
+        err = check_policy(run, &policies[i]);
+    return err;
 }
 
 static enum err on_select(void *ctx, const struct dump_policy *policy)
 {
     struct store_run *run = ctx;
-    char target[CLI_DUMP_TARGET_SIZE];
-    enum err err;
+    char target[CLI_DUMP_TARGET_SIZE] = "";
+    uint64_t scope = cli_dump_scope(policy);
+    bool exists = true;
+    enum err err = check_policy(run, policy);
 
-    if (!run->options->reads_dumps) {
+    if (err == ERR_OK && !run->options->is_import)
         note(run, run->lines.parser.lines,
              "the database and retention policy in this comment are ignored; millrace import keeps "
              "them apart");
+    if (err != ERR_OK || !run->options->is_import)
+        return err;
+    /* These surveys only count types, and need nothing of the site. */
+    if (run->step != INTAKE_STORE && (run->read.is_pipe || run->read.replaces)) {
+        intake_set_scope(run->intake, scope);
         return ERR_OK;
     }
-    if (run->options->dry_run)
-        return cli_dump_check(&run->destinations, policy);
-    err = cli_dump_select(&run->destinations, run->m, policy, target);
-    return err == ERR_OK ? switch_target(run, target) : err;
+    err = cli_guard_flush(&run->guard);
+    if (err == ERR_OK && is_storing(run) && !run->options->dry_run)
+        err = cli_dump_select(&run->destinations, run->m, policy, target);
+    else if (err == ERR_OK)
+        err = cli_dump_find(&run->destinations, run->m, policy, target, &exists);
+    return err == ERR_OK ? aim(run, target, scope, !exists) : err;
 }
 
 static void on_other_line(void *ctx, struct slice line, bool skipped)
@@ -302,105 +386,69 @@ static void on_other_line(void *ctx, struct slice line, bool skipped)
     }
 }
 
-/* ---- CSV and JSON -------------------------------------------------------------------------- */
+/* ---- The sink of the intake ---------------------------------------------------------------- */
 
 static enum err fetch_tags(void *ctx, struct slice table, struct bytes *out)
 {
     struct store_run *run = ctx;
-    char name[NAME_SIZE_MAX + 1];
-    struct millrace_query query = {
-        .table = name, .about = "labels", .timeout_ms = run->options->connect.timeout_ms};
-    struct millrace_result *result;
-    struct millrace_value tag;
-    enum millrace_code code;
+    enum err err = cli_columns_tags(run->m, run->connect.timeout_ms, table, out);
 
-    (void)snprintf(name, sizeof name, "%.*s", (int)table.size, table.data);
-    code = millrace_query(run->m, &query, &result);
-    if (code == MILLRACE_DENIED && run->read.tags == NULL)
-        note(run, 1, "no permission to read the tag keys of the table: specify them with --tags");
-    if (code == MILLRACE_NOT_FOUND || code == MILLRACE_DENIED)
-        return ERR_OK;
-    if (code != MILLRACE_OK)
-        return err_set((enum err)code, "cannot read the tag keys of the table: %s",
-                       millrace_last_error(run->m));
-    for (size_t i = 0; i < millrace_result_rows(result) && i < CLI_ROW_TAGS_MAX; i++)
-        if (millrace_result_get(result, i, 0, &tag))
-            bytes_put_string(out, tag.as.s.data, tag.as.s.size);
-    millrace_result_free(result);
-    return out->failed ? err_set(ERR_NO_MEMORY, "the tags of the table") : ERR_OK;
+    if (err != ERR_DENIED || (run->read.replaces && run->read.tags != NULL))
+        return err == ERR_DENIED ? ERR_OK : err;
+    return err_set(
+        ERR_CANCELED,
+        "this client may not read the database, so the import can check neither the "
+        "table's tags nor its stored values: give the client the role reader too, or "
+        "name all tag columns with --tags (--tags '' if there is none) and add --replace");
 }
 
-static enum err fetch_types(void *ctx, struct line *row, bool any_bytes)
-{
-    struct millrace *m = ((struct store_run *)ctx)->m;
-    struct table *table;
-    uint32_t series = 0;
-    enum err err = client_policy_follow(m);
-
-    if (err == ERR_OK)
-        err = names_series(m->names, row->table, row->tags, row->tag_count, &series);
-    if (err != ERR_OK)
-        return err;
-    m->encoding = any_bytes ? ENCODING_BYTES : ENCODING_UTF8;
-    table = names_table(m->names, names_series_at(m->names, series)->table);
-    err = client_declare(m, table, row->fields, row->field_count);
-    for (uint32_t i = 0; i < row->field_count && err == ERR_OK; i++) {
-        struct field *field;
-
-        err = names_field(table, row->fields[i].name.data, row->fields[i].name.size, &field);
-        if (err == ERR_OK)
-            row->fields[i].type = field->type;
-    }
-    return err;
-}
-
-/* As fetch_types(), but without creating a field or the database. */
 static enum err look_up_types(void *ctx, struct line *row, bool any_bytes)
 {
     struct store_run *run = ctx;
-    char table[NAME_SIZE_MAX + 1], statement[CLI_INFLUXQL_NAME_SIZE + 128];
-    struct statement_item cells[2];
-    struct bytes response = {0};
-    struct reader reader;
-    enum err err;
+    enum err err = run->is_target_missing ? ERR_OK : cli_columns_look_up(run->m, row);
 
     (void)any_bytes;
-    (void)snprintf(table, sizeof table, "%.*s", (int)row->table.size, row->table.data);
-    (void)snprintf(statement, sizeof statement, "SHOW FIELD KEYS FROM %s",
-                   cli_influxql_name(table).text);
-    err = cli_influxql_fetch(run->m, statement, NULL, &response);
-    reader = reader_on(response.data, response.size);
-    while (err == ERR_OK && cli_influxql_row(&reader, cells, 2))
-        for (uint32_t i = 0; i < row->field_count; i++)
-            for (int type = FIELD_FLOAT;
-                 type < FIELD_TYPE_END && slice_equal(cells[0].text, row->fields[i].name); type++)
-                if (slice_is(cells[1].text, field_type_name((enum field_type)type)))
-                    row->fields[i].type = (enum field_type)type;
-    bytes_fini(&response);
-    if (err == ERR_DENIED)
-        note(run, 1, "no permission to read the types of the table, which may be different");
-    return err == ERR_NOT_FOUND || err == ERR_DENIED ? ERR_OK : err;
+    if (err == ERR_DENIED && !run->options->dry_run)
+        return run->read.replaces ? ERR_OK : cli_guard_refuse_blind();
+    return err != ERR_DENIED
+               ? err
+               : err_set(ERR_CANCELED, "this client may not read the database, so a dry run cannot "
+                                       "tell what would be stored: give it the role reader too");
 }
 
-static enum err count_row(void *ctx, const struct line *row, bool any_bytes)
+static enum err settle_types(void *ctx, struct line *row, bool any_bytes)
 {
     struct store_run *run = ctx;
 
-    (void)any_bytes;
-    run->rows++;
-    run->dry_points += row->field_count;
-    return ERR_OK;
+    return is_storing(run) && !run->options->dry_run ? cli_columns_declare(run->m, row, any_bytes)
+                                                     : look_up_types(run, row, any_bytes);
 }
 
-static enum err store_row(void *ctx, const struct line *row, bool any_bytes)
+static enum err store_row(void *ctx, const struct line *row, const struct cli_held_origin *origin)
 {
     struct store_run *run = ctx;
-    enum err err;
+    enum err err = ERR_OK;
 
-    run->m->encoding = any_bytes ? ENCODING_BYTES : ENCODING_UTF8;
-    err = lines_write_row(run->m, row, 0);
+    run->m->encoding = origin->any_bytes ? ENCODING_BYTES : ENCODING_UTF8;
+    if (run->options->dry_run)
+        run->dry_points += row->field_count;
+    else
+        err = lines_write_row(run->m, row, row->time_ns);
     run->rows += err == ERR_OK;
     return err;
+}
+
+/* Only a pipe meets its own earlier rows in the site. */
+static enum err guard_row(void *ctx, const struct line *row, bool any_bytes)
+{
+    struct store_run *run = ctx;
+    struct cli_held_origin origin = {.line = intake_line(run->intake),
+                                     .any_bytes = any_bytes,
+                                     .is_exempt =
+                                         run->read.is_pipe && intake_is_repeat(run->intake),
+                                     .has_vague_nan = run->is_promtool};
+
+    return cli_guard_row(&run->guard, row, origin);
 }
 
 /* ---- Files --------------------------------------------------------------------------------- */
@@ -412,23 +460,55 @@ static void drop_start(struct bytes *text, size_t size)
         memmove(text->data, text->data + size, text->size);
 }
 
-/* Store the complete records of the text, and leave the rest in it. */
-static int store_text(struct store_run *run, struct bytes *text, bool more)
+/* Report the error that has ended a pass. Returns an exit code. */
+static int fail(struct store_run *run, enum err err)
 {
     const char *command = run->options->command;
-    const struct dump_sink sink = {run, on_declare, on_select, store_lines, on_other_line};
-    size_t used = 0;
-    enum err err = run->format == CLI_ROW_LINE
-                       ? dump_feed(&run->dump, &sink, bytes_text(text), more, &used)
-                       : intake_feed(run->intake, bytes_text(text), more, &used);
+    const struct cli_guard *guard = &run->guard;
 
+    if (err == ERR_CANCELED && guard->differences > 0 && guard->refusal[0] != '\0') {
+        cli_error(command, 0, "%s", guard->refusal);
+        return cli_error(command, CLI_USAGE,
+                         "the import would replace at least %s, so it stops. If the rows are of "
+                         "another device, give them a tag with --tag NAME=VALUE, or choose another "
+                         "table or database. If they are corrections, add --replace",
+                         plural(guard->differences, "stored value").text);
+    }
     if (err == ERR_CANCELED || err == ERR_CORRUPT)
         return cli_error(command, err == ERR_CANCELED ? CLI_USAGE : CLI_FAILED, "%s: %s", run->name,
                          err_detail());
-    if (err != ERR_OK)
-        return cli_failed(command, run->m, client_fail(run->m, err));
-    drop_start(text, used);
-    return CLI_OK;
+    return cli_failed(command, run->m, client_fail(run->m, err));
+}
+
+/* Take the complete records of a text. */
+static enum err feed(struct store_run *run, struct slice text, bool more, size_t *ret_used)
+{
+    const struct dump_sink sink = {run, on_declare, on_select, store_lines, on_other_line};
+
+    if (run->is_promtool)
+        return import_samples(run, text, more, ret_used);
+    if (run->format == CLI_ROW_LINE)
+        return dump_feed(&run->dump, &sink, text, more, ret_used);
+    if (run->step == INTAKE_STORE)
+        return intake_feed(run->intake, text, more, ret_used);
+    return intake_survey(run->intake, text, more, run->step == INTAKE_CHECK, ret_used);
+}
+
+/* Return to the start of the file. Errors: ERR_NO_MEMORY, and those of the site. */
+static enum err begin_text(struct store_run *run)
+{
+    enum err err;
+
+    dump_reset(&run->dump);
+    lines_fini(&run->lines);
+    err = lines_init(&run->lines, run->read.unit_ns != 0 ? run->read.unit_ns : 1);
+    run->lines.on_bad = on_bad_line;
+    run->lines.on_row = on_good_line;
+    run->lines.ctx = run;
+    run->promtool = (struct promtool){.unit_ns = run->read.unit_ns};
+    run->encoding = run->read.encoding;
+    run->doubted = false;
+    return err == ERR_OK ? aim(run, "", 0, false) : err;
 }
 
 static enum err read_survey(struct source *source, struct bytes *text)
@@ -457,125 +537,153 @@ static enum err detect_format(struct store_run *run, struct source *source, stru
         err = source_read(source, text);
     if (detects && logger_detect(bytes_text(text)) != LOGGER_NONE)
         run->format = CLI_ROW_CSV;
-    if (err == ERR_OK && run->format != CLI_ROW_LINE)
+    if (err == ERR_OK && run->options->is_import)
         err = read_survey(source, text);
-    if (detects && begins_with_line(run, bytes_text(text)))
+    run->is_promtool =
+        run->options->is_promtool || (detects && promtool_detect(&run->promtool, bytes_text(text)));
+    if (run->is_promtool || (detects && begins_with_line(run, bytes_text(text))))
         run->format = CLI_ROW_LINE;
     return err;
 }
 
+static int check_options(const struct store_run *run)
+{
+    const char *stray = cli_option_given("omit zone dates decimal time-format ");
+
+    if (run->format != CLI_ROW_LINE || stray == NULL)
+        return CLI_OK;
+    return cli_error(
+        run->options->command, CLI_USAGE,
+        "%s: --%s does not apply to %s; for other input, use --format csv or --format jsonl",
+        run->name, stray, run->is_promtool ? "promtool's samples" : "line protocol");
+}
+
 /* Stop only for a missing option. Other errors are reported when the file has its turn. What
  * follows a file that could not be checked is not checked either, since that may add tags. */
-static int preview_source(struct store_run *run, struct source *source)
+static int survey_text(struct store_run *run, struct source *source, struct bytes *text,
+                       enum err read)
 {
-    struct bytes text = {0};
-    enum err read = detect_format(run, source, &text);
-    enum err err = run->format == CLI_ROW_LINE ? ERR_INVALID : ERR_OK;
-    bool checks = run->previewed < PREVIEW_SIZE;
+    enum err err = ERR_OK;
 
-    run->previewed += text.size;
-    intake_begin(run->intake, run->format == CLI_ROW_JSONL);
+    run->step = run->previewed < PREVIEW_SIZE ? INTAKE_CHECK : INTAKE_COUNT;
+    run->previewed += text->size;
     while (err == ERR_OK && (read == ERR_OK || read == ERR_END)) {
         size_t used = 0;
 
-        err = intake_survey(run->intake, bytes_text(&text), read == ERR_OK, checks, &used);
-        drop_start(&text, used);
-        checks &= used == 0 || err != ERR_OK;
+        err = feed(run, bytes_text(text), read == ERR_OK, &used);
+        drop_start(text, used);
+        if (used > 0 && err == ERR_OK)
+            run->step = INTAKE_COUNT;
         cli_progress_show(run->bytes + source_bytes(source), 0);
+        if (err == ERR_OK && read == ERR_END)
+            err = ERR_END;
         if (err == ERR_OK)
-            read = source_read(source, &text);
+            read = source_read(source, text);
     }
+    if (err == ERR_CANCELED && (run->step == INTAKE_CHECK || run->format == CLI_ROW_LINE))
+        return fail(run, err);
     if (err != ERR_END)
         run->previewed = PREVIEW_SIZE;
-    run->bytes += source_bytes(source);
-    bytes_fini(&text);
-    return err == ERR_CANCELED && checks
-               ? cli_error(run->options->command, CLI_USAGE, "%s: %s", run->name, err_detail())
-               : CLI_OK;
+    if (err != ERR_END && err != ERR_OK && !run->read.replaces)
+        cli_guard_expect_anything(&run->guard);
+    return CLI_OK;
 }
 
-static int store_source(struct store_run *run, struct source *source)
+/* A pipe cannot be surveyed to its end, so the lines at its start decide the types. Their errors
+ * will come again. */
+static enum err survey_start(struct store_run *run, struct slice text, bool more)
 {
-    const char *stray = cli_option_given("tag omit zone dates decimal time-format ");
+    run->step = INTAKE_COUNT;
+    (void)feed(run, text, more, &(size_t){0});
+    run->step = INTAKE_STORE;
+    return begin_text(run);
+}
+
+/* A pipe may stay open for days, so rows must not wait for a full batch. */
+static bool is_flush_due(const struct store_run *run, const struct source *source)
+{
+    uint64_t held_ms = (clk_now_ns() - run->guard.held_since_ns) / NS_PER_MS;
+
+    return run->read.is_pipe && run->guard.held_since_ns != 0 &&
+           !source_is_ready(source, held_ms < HOLD_MS ? (int)(HOLD_MS - held_ms) : 0);
+}
+
+/* The rows before a corrupt part are stored, so the earlier passes check them and go on. */
+static int read_text(struct store_run *run, struct source *source, struct bytes *text,
+                     struct err_note *read)
+{
+    enum err err = ERR_OK;
+
+    if (run->options->is_import && run->read.is_pipe && run->format == CLI_ROW_LINE)
+        err = survey_start(run, bytes_text(text), read->code != ERR_END);
+    while (err == ERR_OK) {
+        size_t used = 0;
+
+        err = feed(run, bytes_text(text), read->code != ERR_END, &used);
+        if (err != ERR_OK || read->code != ERR_OK || run->guard.has_enough || is_hopeless(run))
+            break;
+        drop_start(text, used);
+        cli_progress_show(run->bytes + source_bytes(source), run->rows);
+        if (is_flush_due(run, source))
+            err = cli_guard_flush(&run->guard);
+        if (err == ERR_OK)
+            err_save(read, source_read(source, text));
+    }
+    if (err != ERR_OK && (err != ERR_CORRUPT || is_storing(run)))
+        return fail(run, err);
+    if (read->code != ERR_OK && read->code != ERR_END && is_storing(run))
+        return cli_error(run->options->command, CLI_FAILED, "%s: %s", run->name, read->detail);
+    return CLI_OK;
+}
+
+static int read_source(struct store_run *run, struct source *source)
+{
     struct bytes text = {0};
     struct err_note read;
+    enum err err;
     int code;
 
     err_save(&read, detect_format(run, source, &text));
-    if (run->format == CLI_ROW_LINE && stray != NULL) {
-        bytes_fini(&text);
-        return cli_error(run->options->command, CLI_USAGE,
-                         "%s: --%s does not apply to line protocol; for other input, "
-                         "use --format csv or --format jsonl",
-                         run->name, stray);
-    }
     intake_begin(run->intake, run->format == CLI_ROW_JSONL);
-    while ((code = store_text(run, &text, read.code != ERR_END)) == CLI_OK && read.code == ERR_OK &&
-           !is_hopeless(run)) {
-        cli_progress_show(run->bytes + source_bytes(source), run->rows);
-        err_save(&read, source_read(source, &text));
-    }
-    if (read.code != ERR_OK && read.code != ERR_END)
-        code = cli_error(run->options->command, CLI_FAILED, "%s: %s", run->name, read.detail);
+    code = cli_input_check_start(bytes_text(&text)) == ERR_OK ? check_options(run)
+                                                              : fail(run, ERR_CORRUPT);
+    if (code == CLI_OK && run->guard.pass == CLI_GUARD_SURVEY)
+        code = survey_text(run, source, &text, read.code);
+    else if (code == CLI_OK)
+        code = read_text(run, source, &text, &read);
+    if ((code == CLI_OK || code == CLI_FAILED) && (err = cli_guard_flush(&run->guard)) != ERR_OK)
+        code = fail(run, err);
     run->bytes += source_bytes(source);
     bytes_fini(&text);
-    dump_reset(&run->dump);
     return code;
 }
 
-static int store_named(struct store_run *run, const char *name)
+static int read_named(struct store_run *run, const char *name)
 {
     bool is_stdin = strcmp(name, "-") == 0;
-    int fd = is_stdin ? STDIN_FILENO : open(name, O_RDONLY | O_CLOEXEC);
     uint64_t records = run->rows + run->bad + run->lost;
     struct source *source;
-    int code;
+    enum err err;
+    int fd, code;
 
-    if (fd < 0)
-        return cli_error(run->options->command, CLI_FAILED, "%s: %s", name, strerror(errno));
+    run->name = run->guard.name = is_stdin ? "standard input" : name;
+    run->read.path = is_stdin ? NULL : name;
+    run->step = INTAKE_STORE;
+    if (cli_input_open(name, &fd) != ERR_OK)
+        return cli_error(run->options->command, CLI_FAILED, "%s: %s", run->name, err_detail());
     if (isatty(fd))
         cli_progress_stop();
-    run->name = is_stdin ? "standard input" : name;
-    run->read.path = is_stdin ? NULL : name;
-    run->doubted = false;
-    run->m->encoding = run->read.encoding;
     if (!run->options->by_name || !cli_file_format(name, &run->format))
         run->format = run->options->format;
     source = source_new(fd);
-    if (source == NULL ||
-        lines_init(&run->lines, run->read.unit_ns != 0 ? run->read.unit_ns : 1) != ERR_OK) {
-        code = cli_error(run->options->command, CLI_FAILED, "out of memory");
-    } else {
-        run->lines.on_bad = on_bad_line;
-        run->lines.on_row = on_good_line;
-        run->lines.ctx = run;
-        code = run->is_preview ? preview_source(run, source) : store_source(run, source);
-        lines_fini(&run->lines);
-    }
-    if (code == CLI_OK && !is_stdin && !run->is_preview &&
+    err = source != NULL ? begin_text(run) : err_set(ERR_NO_MEMORY, "out of memory");
+    code = err == ERR_OK ? read_source(run, source) : fail(run, err);
+    if (code == CLI_OK && !is_stdin && is_storing(run) &&
         run->rows + run->bad + run->lost == records && !is_hopeless(run))
         cli_error(run->options->command, 0, "%s: note: the input has no rows", name);
     source_free(source);
-    if (!is_stdin)
-        close(fd);
+    close(fd);
     return code;
-}
-
-/* Return the total size of the files, or 0 if it is unknown. */
-static uint64_t size_of(char **names, int count)
-{
-    uint64_t total = 0;
-
-    for (int i = 0; i == 0 || i < count; i++) {
-        bool is_stdin = count == 0 || strcmp(names[i], "-") == 0;
-        struct stat file;
-
-        if ((is_stdin ? fstat(STDIN_FILENO, &file) : stat(names[i], &file)) != 0 ||
-            !S_ISREG(file.st_mode))
-            return 0;
-        total += (uint64_t)file.st_size;
-    }
-    return total;
 }
 
 /* ---- The summary --------------------------------------------------------------------------- */
@@ -645,7 +753,6 @@ static int finish(struct store_run *run, int code)
 {
     const struct cli_store_options *options = run->options;
     enum millrace_code flushed = millrace_flush(run->m, options->connect.timeout_ms + 1000);
-    uint64_t replaced = intake_summary(run->intake)->conflicts;
     struct millrace_counts counts;
 
     millrace_counts(run->m, &counts);
@@ -662,89 +769,77 @@ static int finish(struct store_run *run, int code)
         cli_error(options->command, 0, "%s skipped%s",
                   plural_either(run->lost, "invalid value was", "invalid values were").text,
                   run->lost > BAD_NAMED_MAX ? "; the first ones are listed above" : "");
-    if (replaced > 0)
-        cli_error(
-            options->command, 0,
-            "%s with the same tags and timestamp; if that is intended, add --tags ''",
-            plural_either(replaced, "row replaced an earlier one", "rows replaced earlier ones")
-                .text);
     if (flushed != MILLRACE_OK && counts.rows_failed == 0 && code == CLI_OK)
         code = cli_failed(options->command, run->m, flushed);
     code = name_refusals(run, code);
-    return code == CLI_OK && run->bad + run->lost + replaced > 0 ? CLI_FAILED : code;
+    return code == CLI_OK && run->bad + run->lost > 0 ? CLI_FAILED : code;
 }
 
-static bool is_file(char *name)
-{
-    return strcmp(name, "-") != 0 && size_of(&name, 1) > 0 && access(name, R_OK) == 0;
-}
+/* ---- Passes -------------------------------------------------------------------------------- */
 
-/* Survey the files with an intake of their own. If they fail, that one stays for the summary. */
-static int preview(struct store_run *run, const struct intake_sink *sink, char **names, int count)
+/* Each pass has an intake of its own. That of the last one, or of one that fails, stays for the
+ * summary. Only the last one reads pipes. */
+static int run_pass(struct store_run *run, char **names, int count)
 {
-    struct intake *intake = run->intake;
+    static const char *const titles[] = {[CLI_GUARD_SURVEY] = "import (survey)",
+                                         [CLI_GUARD_COMPARE] = "import (comparison)",
+                                         [CLI_GUARD_CONFIRM] = "import (comparison)"};
+    enum cli_guard_pass pass = run->guard.pass;
+    struct intake *intake =
+        intake_new(&run->read, pass == CLI_GUARD_SURVEY ? &run->survey_sink : &run->sink);
     int code = CLI_OK;
 
-    run->surveyed = intake_new(&run->read, sink);
-    if (run->surveyed == NULL)
+    if (intake == NULL)
         return cli_error(run->options->command, CLI_FAILED, "out of memory");
-    run->intake = run->surveyed;
-    run->is_preview = true;
-    run->previewed = count > 1 ? 0 : PREVIEW_SIZE; /* A single file is checked in its turn. */
-    cli_progress_start("import (survey)", "rows", size_of(names, count));
-    for (int i = 0; i < count && code == CLI_OK; i++) {
+    if (run->intake != run->surveyed)
+        intake_free(run->intake);
+    run->intake = intake;
+    if (pass == CLI_GUARD_SURVEY)
+        run->surveyed = intake;
+    else if (run->surveyed != NULL)
+        intake_use_survey(intake, run->surveyed);
+    run->bytes = 0;
+    cli_progress_start(pass == CLI_GUARD_STORE ? run->options->command : titles[pass], "rows",
+                       cli_input_size(names, count));
+    for (int i = 0; i < count && code == CLI_OK && !run->guard.has_enough; i++) {
         run->read.has_more_texts = i + 1 < count;
-        if (is_file(names[i]))
-            code = store_named(run, names[i]);
+        run->read.is_pipe = run->guard.is_pipe = !cli_input_is_file(names[i]);
+        if (pass == CLI_GUARD_STORE || !run->read.is_pipe)
+            code = read_named(run, names[i]);
         else
             run->previewed = PREVIEW_SIZE;
     }
     cli_progress_stop();
-    run->is_preview = false;
-    run->bytes = 0;
-    if (code != CLI_OK) {
-        run->surveyed = intake;
-        return code;
-    }
-    run->intake = intake;
-    intake_use_survey(intake, run->surveyed);
-    return CLI_OK;
+    return code;
 }
 
-static int store_all(struct store_run *run, const struct intake_sink *sink, char **names, int count)
+static int store_all(struct store_run *run, char **names, int count)
 {
+    bool is_last = false;
     int code = CLI_OK;
 
     if (!run->options->has_encoding)
         run->read.encoding = run->m->encoding;
     run->started_ns = clk_now_ns();
-    if (count > 0)
-        code = preview(run, sink, names, count);
-    cli_progress_start(run->options->command, "rows", size_of(names, count));
-    if (count == 0)
-        code = store_named(run, "-");
-    for (int i = 0; i < count && code == CLI_OK; i++) {
-        enum err err = switch_target(run, "");
+    run->previewed = count > 1 ? 0 : PREVIEW_SIZE; /* A single file is checked in its turn. */
+    run->guard.pass = run->options->is_import ? CLI_GUARD_SURVEY : CLI_GUARD_STORE;
+    run->is_empty = run->options->is_import && !run->read.replaces &&
+                    cli_columns_are_none(run->m, run->connect.timeout_ms);
+    while (code == CLI_OK && !is_last) {
+        enum err err;
 
-        run->read.has_more_texts = i + 1 < count;
-        run->read.is_pipe = !is_file(names[i]);
-        code = err == ERR_OK ? store_named(run, names[i])
-                             : cli_failed(run->options->command, run->m, client_fail(run->m, err));
+        is_last = run->guard.pass == CLI_GUARD_STORE;
+        code = run_pass(run, names, count);
+        if (code == CLI_OK && !is_last && (err = cli_guard_advance(&run->guard)) != ERR_OK)
+            code = fail(run, err);
     }
-    return finish(run, code);
+    return run->intake != NULL ? finish(run, code) : code;
 }
 
 int cli_store(const struct cli_store_options *options, char **names, int count)
 {
+    static char dash[] = "-", *standard_input[] = {dash};
     struct store_run *run = calloc(1, sizeof *run);
-    struct intake_sink sink = {run,
-                               fetch_tags,
-                               options->dry_run ? look_up_types : fetch_types,
-                               options->dry_run ? count_row : store_row,
-                               name_bad,
-                               note,
-                               name_lost,
-                               look_up_types};
     int code;
 
     if (run == NULL)
@@ -752,19 +847,34 @@ int cli_store(const struct cli_store_options *options, char **names, int count)
     run->options = options;
     pthread_mutex_init(&run->mutex, NULL);
     run->read = options->read;
-    run->intake = intake_new(&run->read, &sink);
+    run->sink = (struct intake_sink){.ctx = run,
+                                     .tags = fetch_tags,
+                                     .types = settle_types,
+                                     .row = guard_row,
+                                     .bad = name_bad,
+                                     .note = note,
+                                     .lost = name_lost,
+                                     .peek = look_up_types};
+    run->survey_sink = run->sink;
+    run->guard.release = store_row;
+    run->guard.reject = name_bad;
+    run->guard.ctx = run;
+    run->guard.timeout_ms = options->connect.timeout_ms;
     run->destinations.rename = options->connect.database;
     run->connect = options->connect;
     run->connect.on_ack = on_ack;
     run->connect.ctx = run;
-    code = run->intake == NULL ? cli_error(options->command, CLI_FAILED, "out of memory")
-                               : cli_open(options->command, &run->connect, &run->m);
+    code = cli_open(options->command, &run->connect, &run->m);
     if (code == CLI_OK) {
-        code = store_all(run, &sink, names, count);
+        code = count > 0 ? store_all(run, names, count) : store_all(run, standard_input, 1);
         millrace_close(run->m); /* Every row was acknowledged, or its failure was reported. */
     }
-    intake_free(run->intake);
+    if (run->intake != run->surveyed)
+        intake_free(run->intake);
     intake_free(run->surveyed);
+    cli_guard_fini(&run->guard);
+    dump_reset(&run->dump);
+    lines_fini(&run->lines);
     pthread_mutex_destroy(&run->mutex);
     free(run);
     return code;

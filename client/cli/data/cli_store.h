@@ -20,7 +20,8 @@ struct cli_store_options {
     struct millrace_options connect;
     enum cli_row_format format;
     bool by_name;      /* `format` is only for files whose names say none. */
-    bool reads_dumps;  /* Rows go to the databases that the comments of dump.h name. */
+    bool is_import;    /* Rows pass intake.h and cli_guard.h, and go where dump.h says. */
+    bool is_promtool;  /* The lines are the samples of promtool.h. */
     bool has_encoding; /* Else it is that of the library. */
     bool dry_run;      /* Read the input, but change nothing in the site. */
     bool json;         /* Print the summary as JSON, to standard output. */

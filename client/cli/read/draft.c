@@ -7,6 +7,7 @@
 #include <strings.h>
 
 #include "client/common/formats/field_fit.h"
+#include "client/common/formats/line_write.h"
 #include "storage/text/quote.h"
 
 enum {
@@ -241,9 +242,9 @@ enum err draft_begin(struct draft *draft, struct slice table, bool ours)
     draft->text_size = 0;
     bytes_clear(&draft->rest);
     draft->ours = ours;
-    draft->may_replace = draft->options->keeps_last;
+    draft->may_replace = false;
     draft->any_bytes = draft->options->encoding == ENCODING_BYTES;
-    draft->tags_open = draft->has_table_tags = false;
+    draft->has_table_tags = false;
     err = known_reserve(&draft->known);
     for (size_t i = 0; i < draft->options->constant_count && err == ERR_OK; i++)
         err = add_tag(draft, draft->options->constants[i].name, draft->options->constants[i].value);
@@ -281,6 +282,11 @@ static void count_value(const struct draft *draft, struct known_column *column,
 
         column->counted = same != NULL ? KNOWN_WHOLLY : KNOWN_PARTLY;
         column->vote = same != NULL ? same->vote : column->vote;
+        column->typed |= same != NULL ? same->typed : 0;
+    }
+    if (value.form == DRAFT_TYPED) {
+        column->typed |= (uint8_t)(1U << value.type);
+        return;
     }
     if (!draft->surveying && column->type != 0 && column->type != FIELD_STRING)
         return;
@@ -485,7 +491,6 @@ static enum err sort_column(struct draft *draft, struct slice name, struct slice
         return err;
     if (column->is_tag)
         return draft_tag(draft, name, value);
-    draft->tags_open = draft->options->tags == NULL && draft->logger.kind == LOGGER_NONE;
     *ret_field = column;
     return ERR_OK;
 }
@@ -664,7 +669,9 @@ static enum err spill(struct draft *draft, uint32_t at, enum field_type type)
         draft_note(draft, DRAFT_COLUMN,
                    "column \"%s\": \"%s\" %s %s; such values are kept in \"%s\"%s",
                    quote(field->name).text, quote(field->text).text,
-                   is_text ? "is a number, but the field is a" : "is not a valid",
+                   is_text                     ? "is a number, but the field is a"
+                   : slot->form == DRAFT_TYPED ? "does not fit the type"
+                                               : "is not a valid",
                    field_type_name(field->type), quote(slot->column->name).text,
                    is_text ? ", unless the title is NAME:string" : "");
     column->shown = field->type;
@@ -672,6 +679,30 @@ static enum err spill(struct draft *draft, uint32_t at, enum field_type type)
     field->type = slot->column->type != 0 ? slot->column->type : type;
     slot->is_stated = false;
     return ERR_OK;
+}
+
+static enum err fit_typed(struct draft *draft, uint32_t at)
+{
+    struct line_field *field = &draft->row.fields[at], own = *field;
+    struct draft_slot *slot = &draft->slots[at];
+    struct bytes spelled = {0};
+    enum err err;
+
+    own.type = (enum field_type)slot->own_type;
+    slot->is_read = field_fit_value(&own, field->type);
+    field->bits = own.bits;
+    if (slot->is_read)
+        return ERR_OK;
+    /* Only the first value of a column is named, unless one cannot be kept. */
+    if (own.type != FIELD_STRING &&
+        (slot->column->spills == 0 || slot->spills > 0 || own.name.size + 16 > NAME_SIZE_MAX) &&
+        line_write_field(true, slice_from_text("v"), own.type, own.bits, own.text, &spelled) &&
+        !spelled.failed)
+        field->text = (struct slice){(const char *)spelled.data + 3, spelled.size - 3};
+    err = spill(draft, at, own.type);
+    field->text = own.text;
+    bytes_fini(&spelled);
+    return err;
 }
 
 /* Convert a value, or make it spill, after which it has to be read again. */
@@ -742,7 +773,9 @@ static enum err read_values(struct draft *draft)
 
         again = false;
         for (uint32_t i = 0; i < row->field_count && err == ERR_OK;) {
-            err = draft->slots[i].is_read ? ERR_OK : read_value(draft, i);
+            err = draft->slots[i].is_read               ? ERR_OK
+                  : draft->slots[i].form == DRAFT_TYPED ? fit_typed(draft, i)
+                                                        : read_value(draft, i);
             if (err != ERR_INVALID) {
                 again |= !draft->slots[i++].is_read;
                 continue;
@@ -763,6 +796,13 @@ static enum err read_values(struct draft *draft)
 /* Say how the user can keep the row apart from the one in line `earlier` of the import. */
 static enum err explain_repeat(const struct draft *draft, uint64_t earlier)
 {
+    if (draft->options->tag_count > 0 && draft_check_names(draft) != ERR_OK)
+        return err_wrap(ERR_CANCELED, "the row would overwrite an earlier one");
+    if (earlier <= draft->lines_before && draft->may_replace)
+        return err_set(ERR_CANCELED,
+                       "the row has the same tags and timestamp as a row of an earlier file, and "
+                       "other values: import each file with its own --tag NAME=VALUE, or add "
+                       "--replace to keep the later row");
     if (earlier <= draft->lines_before)
         return err_set(ERR_CANCELED,
                        "the row has the same tags and timestamp as a row of an earlier file, and "
@@ -780,28 +820,39 @@ static enum err explain_repeat(const struct draft *draft, uint64_t earlier)
                        : "");
 }
 
+/* A survey has not converted the value yet, but 5 and 5.0 must be equal for it too. */
+static uint64_t hash_value(const struct line_field *field, const struct draft_slot *slot)
+{
+    uint64_t bits;
+
+    if (slot->is_read ? field->type != FIELD_STRING
+                      : slot->form == DRAFT_TYPED && slot->own_type != FIELD_STRING)
+        return field->bits;
+    if (field->type == FIELD_FLOAT && cell_read(cell_trim(field->text), FIELD_FLOAT, '.', &bits))
+        return bits;
+    return key_hash(field->text.data, field->text.size);
+}
+
 static enum err check_repeat(struct draft *draft, struct repeats_result *ret_result)
 {
     const struct line *row = &draft->row;
     enum err err;
 
+    *ret_result = (struct repeats_result){0};
+    if (!row->has_time)
+        return ERR_OK;
     for (uint32_t i = 0; i < row->field_count; i++) {
-        const struct line_field *field = &row->fields[i];
-
         draft->hashes[i].column = known_number(&draft->known, draft->slots[i].column);
-        draft->hashes[i].hash = draft->slots[i].is_read && field->type != FIELD_STRING
-                                    ? field->bits
-                                    : key_hash(field->text.data, field->text.size);
+        draft->hashes[i].hash = hash_value(&row->fields[i], &draft->slots[i]);
     }
     err = repeats_add(draft->surveying ? &draft->surveyed : &draft->repeats, row, draft->hashes,
                       draft->lines_before + draft->line, ret_result);
-    if (err != ERR_OK || ret_result->changed == 0 || draft->may_replace)
+    draft->is_repeat = ret_result->changed + ret_result->same == row->field_count;
+    if (err != ERR_OK || ret_result->changed == 0 || draft->options->keeps_last)
         return err;
-    err = explain_repeat(draft, ret_result->line);
-    if (draft->tags_open)
-        return err;
-    draft_note(draft, DRAFT_REPEAT, "%s", err_detail());
-    return ERR_OK;
+    if (draft->may_replace && (draft->options->replaces || ret_result->line > draft->lines_before))
+        return ERR_OK;
+    return explain_repeat(draft, ret_result->line);
 }
 
 static void count_row(struct draft *draft, struct repeats_result repeat)
@@ -815,7 +866,6 @@ static void count_row(struct draft *draft, struct repeats_result repeat)
         summary->last_ns = row->time_ns;
     summary->rows++;
     summary->replaced += repeat.changed > 0;
-    summary->conflicts += repeat.changed > 0 && !draft->may_replace;
     summary->duplicates += repeat.same == row->field_count;
     summary->repeated_values += repeat.changed + repeat.same;
     for (uint32_t i = 0; i < row->field_count; i++) {
@@ -849,7 +899,7 @@ static enum err end_piece(struct draft *draft)
                       known_number(&draft->known, draft->slots[0].column));
     if (draft->row.field_count > 0 && !draft->surveying)
         err = store(draft);
-    else if (draft->row.field_count > 0 && draft->tags_open)
+    else if (draft->row.field_count > 0 && !draft->options->keeps_last)
         err = check_repeat(draft, &repeat);
     draft->row.field_count = 0;
     draft->piece++;
@@ -879,4 +929,49 @@ enum err draft_end(struct draft *draft)
     }
     bytes_clear(&draft->rest);
     return err == ERR_OK ? end_piece(draft) : err;
+}
+
+/* ---- Typed rows ---------------------------------------------------------------------------- */
+
+static enum err add_typed(struct draft *draft, const struct line_field *field)
+{
+    struct known_column *column;
+    enum err err = known_find(&draft->known, draft->row.table, field->name, &column);
+    uint32_t at = 0;
+
+    if (err != ERR_OK)
+        return err;
+    count_value(draft, column, (struct draft_value){.form = DRAFT_TYPED, .type = field->type});
+    if (draft->only_counts)
+        return ERR_OK;
+    if (column->piece != draft->piece)
+        at = draft->row.field_count++;
+    while (column->piece == draft->piece && draft->slots[at].column != column)
+        at++;
+    column->piece = draft->piece;
+    draft->row.fields[at] = (struct line_field){
+        .name = field->name,
+        .type = known_type(column),
+        .bits = field->bits,
+        .text = field->type == FIELD_STRING ? field->text : (struct slice){"", 0}};
+    draft->slots[at] = (struct draft_slot){column, DRAFT_TYPED, .own_type = (uint8_t)field->type,
+                                           .is_read = column->type == field->type};
+    return ERR_OK;
+}
+
+enum err draft_typed_row(struct draft *draft, const struct line *row, bool any_bytes)
+{
+    enum err err = draft_begin(draft, row->table, false);
+
+    draft->may_replace = true;
+    draft->any_bytes = any_bytes;
+    draft->row.has_time = row->has_time;
+    draft->row.time_ns = row->time_ns;
+    if (row->has_time)
+        draft_expect(draft, row->time_ns, row->time_ns);
+    for (uint32_t i = 0; i < row->tag_count && err == ERR_OK && !draft->only_counts; i++)
+        err = draft_tag(draft, row->tags[i].name, row->tags[i].value);
+    for (uint32_t i = 0; i < row->field_count && err == ERR_OK; i++)
+        err = add_typed(draft, &row->fields[i]);
+    return err != ERR_OK || draft->only_counts ? err : end_piece(draft);
 }

@@ -61,6 +61,7 @@ enum draft_form {
     DRAFT_QUOTED,  /* JSON: a string. */
     DRAFT_BARE,    /* JSON: a number or a boolean. */
     DRAFT_INTEGER, /* JSON as we export it: a number without a point. */
+    DRAFT_TYPED,   /* A value of draft_typed_row(), which is no text any more. */
 };
 
 struct draft_value {
@@ -80,7 +81,6 @@ enum draft_topic {
     DRAFT_MISSING,
     DRAFT_NAMES,
     DRAFT_PRECISION,
-    DRAFT_REPEAT,
     DRAFT_TEXT,
     DRAFT_TWICE,
     DRAFT_ZEROS,
@@ -153,8 +153,8 @@ struct draft {
     struct draft_names names;
 
     /* The state of the file. */
-    bool surveying;          /* Nothing is stored or reported. */
-    bool only_counts;        /* The survey only counts values for their types. It ignores times. */
+    bool surveying;   /* Nothing is stored or reported. */
+    bool only_counts; /* The survey only counts values for their types. It checks no times. */
     uint64_t surveyed_lines; /* The lines of its own survey, whose values have been counted. */
     uint64_t line;           /* The line on which the record begins, counted from 1. */
     char separator;          /* The separator of a CSV file. */
@@ -173,9 +173,9 @@ struct draft {
 
     /* The state of the row. */
     bool ours;           /* It has the form of our exports. */
-    bool may_replace;    /* It is no mistake if it replaces an earlier row. */
+    bool may_replace;    /* By its format, it replaces an earlier row of its file. */
+    bool is_repeat;      /* Each of its values has met one of an earlier row. */
     bool any_bytes;      /* Its texts need not be UTF-8. */
-    bool tags_open;      /* A column was treated as a field only by default. */
     bool has_table_tags; /* The tags of its table have been fetched. */
     struct calendar_time time;
     struct slice time_text;
@@ -188,6 +188,7 @@ struct draft {
         enum draft_form form;
         bool is_stated;       /* The type is that of the file, whatever the table has. */
         bool is_read;         /* The value has been converted. */
+        uint8_t own_type;     /* For DRAFT_TYPED: the type of `bits` until the value is read. */
         uint8_t spills;       /* How often its name has been extended. */
     } slots[LINE_FIELDS_MAX]; /* One for each field of `row`. */
     struct repeats_value hashes[LINE_FIELDS_MAX];
@@ -240,6 +241,8 @@ MUST_CHECK enum err draft_time_check(const struct draft *draft);
 void draft_time_report(struct draft *draft, int64_t unit_ns);
 /** Set the row's time, from a date or a number. */
 MUST_CHECK enum err draft_time(struct draft *draft, struct slice text);
+/** In a survey, tell the sink that the row's table will get rows in this range. */
+void draft_expect(struct draft *draft, int64_t first_ns, int64_t last_ns);
 /** For draft_end(): choose the occurrence of a repeated local time, now that the tags are known. */
 MUST_CHECK enum err draft_time_resolve(struct draft *draft);
 
@@ -262,5 +265,9 @@ MUST_CHECK enum err draft_column_if_tag(struct draft *draft, struct slice name, 
 /** Convert the values to their types, and pass the row to the sink. The table and the tags are kept
  * for another row. */
 MUST_CHECK enum err draft_end(struct draft *draft);
+
+/** Do all steps for a row whose format states its types. A value that does not fit its field spills
+ * as any other. If the row has a field twice, the later one counts. */
+MUST_CHECK enum err draft_typed_row(struct draft *draft, const struct line *row, bool any_bytes);
 
 #endif

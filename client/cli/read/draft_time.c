@@ -405,9 +405,11 @@ void draft_time_report(struct draft *draft, int64_t unit_ns)
     struct intake_summary *summary = &draft->summary;
     struct intake_time *time = &summary->times[summary->time_count];
 
-    if (reading == draft->time_reading || summary->time_count == INTAKE_TIMES_MAX)
+    if (reading == draft->time_reading)
         return;
     draft->time_reading = reading;
+    if (summary->time_count == INTAKE_TIMES_MAX)
+        return;
     memcpy(time->column, draft->time_name, sizeof time->column);
     describe(draft, unit_ns, time->reading);
     for (const struct intake_time *other = summary->times; other < time; other++)
@@ -657,13 +659,39 @@ static enum err read_time(struct draft *draft, struct slice text)
     return draft->time.is_local ? check_zone(draft, text) : ERR_OK;
 }
 
+void draft_expect(struct draft *draft, int64_t first_ns, int64_t last_ns)
+{
+    if (draft->surveying && draft->sink->expect != NULL)
+        draft->sink->expect(draft->sink->ctx, draft->row.table, first_ns, last_ns);
+}
+
+/* Report all that a time may turn out to be when the survey has ended. `err` is read_time()'s. */
+static void expect_time(struct draft *draft, enum err err)
+{
+    const struct calendar_time *time = &draft->time;
+    bool is_guess = draft->logger.kind == LOGGER_HOBO && draft->options->dates == CALENDAR_OPEN;
+
+    if (is_guess || err == ERR_CANCELED ||
+        (err != ERR_OK && draft->dates == CALENDAR_OPEN && draft->doubts.order.code != ERR_OK))
+        draft_expect(draft, INT64_MIN, INT64_MAX);
+    else if (err == ERR_OK && draft->time_reading > 0)
+        draft_expect(draft, draft->row.time_ns, draft->row.time_ns);
+    else if (err == ERR_OK) /* Its fraction may yet get leading zeros. */
+        draft_expect(draft, time->first_ns - (time->first_ns > 0 ? time->first_ns % NS_PER_S : 0),
+                     time->last_ns);
+}
+
 enum err draft_time(struct draft *draft, struct slice text)
 {
     enum err err;
 
-    if (draft->only_counts)
+    if (draft->only_counts && draft->sink->expect == NULL)
         return ERR_OK;
     err = read_time(draft, draft->time_text = cell_trim(text));
+    if (draft->sink->expect != NULL)
+        expect_time(draft, err);
+    if (draft->only_counts)
+        return ERR_OK;
     if (err != ERR_OK || !draft->surveying)
         return err;
     draft_rivals_row(draft);

@@ -420,7 +420,7 @@ enum err intake_survey(struct intake *intake, struct slice text, bool more, bool
         return err == ERR_END ? ERR_OK : err;
     intake->draft.only_counts = true;
     /* An export states its types, or has the same one throughout. */
-    return intake->draft.ours || !more ? ERR_END : ERR_OK;
+    return (intake->draft.ours && intake->draft.sink->expect == NULL) || !more ? ERR_END : ERR_OK;
 }
 
 void intake_use_survey(struct intake *intake, const struct intake *surveyed)
@@ -457,4 +457,32 @@ enum err intake_feed(struct intake *intake, struct slice text, bool more, size_t
     return err != ERR_OK || intake->draft.options->has_more_texts
                ? err
                : draft_check_names(&intake->draft);
+}
+
+enum err intake_take(struct intake *intake, enum intake_step step, const struct line *row,
+                     uint64_t line, bool any_bytes)
+{
+    struct draft *draft = &intake->draft;
+    enum err err;
+
+    draft->line = line;
+    draft->surveying = step != INTAKE_STORE;
+    draft->only_counts = step == INTAKE_COUNT;
+    err = draft_blame(draft, draft_typed_row(draft, row, any_bytes));
+    return err == ERR_OK ? ERR_OK : err_wrap(err, "line %" PRIu64, line);
+}
+
+void intake_set_scope(struct intake *intake, uint64_t scope)
+{
+    intake->draft.known.scope = scope;
+}
+
+uint64_t intake_line(const struct intake *intake)
+{
+    return intake->draft.line;
+}
+
+bool intake_is_repeat(const struct intake *intake)
+{
+    return intake->draft.is_repeat;
 }

@@ -12,6 +12,9 @@
  * A meter may have had only error texts for a month, so the types of new fields need more than
  * that. If the texts are files, another intake surveys all of them to their ends first.
  *
+ * Line protocol and promtool's texts have parsers of their own, which give *typed rows*. Those pass
+ * through the same surveys and the same rule for types, by intake_take().
+ *
  * One intake reads all texts of an import, so it notices rows that replace those of another text.
  * What it has understood is in its summary; notes are for what it skips or doubts.
  *
@@ -43,6 +46,7 @@ struct intake_options {
     const char *const *tags; /* Names of columns that are tags; there may be none. */
     size_t tag_count;
     bool keeps_last;             /* Rows may replace each other. */
+    bool replaces;               /* Rows may replace stored ones, and those of earlier exports. */
     const struct tag *constants; /* Tags for every row. */
     size_t constant_count;
     /* Columns are given by their names, or in CSV by their numbers from 1. */
@@ -82,6 +86,9 @@ struct intake_sink {
     void (*lost)(void *ctx, uint64_t line);
     /** As `types`, but a new field is not created, and keeps its type. */
     enum err (*peek)(void *ctx, struct line *row, bool any_bytes);
+    /** A survey has met a row whose time lies in this range, with both ends. If this is NULL,
+     * surveys skip the times that they do not need. */
+    void (*expect)(void *ctx, struct slice table, int64_t first_ns, int64_t last_ns);
 };
 
 /** What was understood of all texts so far. */
@@ -98,7 +105,6 @@ struct intake_summary {
     int64_t first_ns, last_ns; /* The range of their timestamps. */
     /* Those that changed a value of an earlier row, and those that only repeated earlier values. */
     uint64_t replaced, duplicates;
-    uint64_t conflicts;       /* Those of the former that were not meant to. */
     uint64_t repeated_values; /* The values that met an earlier one, equal or not. */
     bool is_partial;          /* Not all rows were compared, so there may be more (repeats.h). */
 };
@@ -128,7 +134,7 @@ enum err intake_reject_encoding(struct slice line);
 /** Valid until the next call on the intake. */
 const struct intake_summary *intake_summary(struct intake *intake);
 
-/** Begin a CSV or JSON text. */
+/** Begin a text. `json` does not matter for typed rows. */
 void intake_begin(struct intake *intake, bool json);
 
 /**
@@ -140,5 +146,23 @@ void intake_begin(struct intake *intake, bool json);
  */
 MUST_CHECK enum err intake_feed(struct intake *intake, struct slice text, bool more,
                                 size_t *ret_used);
+
+enum intake_step {
+    INTAKE_COUNT, /* Survey the types. */
+    INTAKE_CHECK, /* Also find conflicts with the rows of earlier texts. */
+    INTAKE_STORE,
+};
+
+/** Take a typed row. If it has no time, its time_ns is only for the summary. The errors are
+ * ERR_CANCELED, ERR_NO_MEMORY and those of the sink, and end the text. */
+MUST_CHECK enum err intake_take(struct intake *intake, enum intake_step step,
+                                const struct line *row, uint64_t line, bool any_bytes);
+/** The rows that follow have the destination with this number, which is 0 at first. Rows of
+ * different destinations share neither types nor series. */
+void intake_set_scope(struct intake *intake, uint64_t scope);
+
+/** For the sink: the line of the row, and whether earlier rows had a value in each of its places. */
+uint64_t intake_line(const struct intake *intake);
+bool intake_is_repeat(const struct intake *intake);
 
 #endif

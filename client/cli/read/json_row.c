@@ -555,7 +555,7 @@ static enum err read_nested(struct json_row *rows, struct draft *draft)
     if (err == ERR_OK)
         err = draft_begin(draft, table, ours);
     draft->any_bytes |= rows->json.as_bytes;
-    draft->may_replace |= ours; /* Overlapping exports are how overwrites travel as files. */
+    draft->may_replace = ours; /* Overlapping exports are how overwrites travel as files. */
     bytes_clear(&rows->nested);
     if (err == ERR_OK)
         err = take_time(rows, draft, 0, 0);
@@ -752,6 +752,9 @@ static enum err add_sample(struct draft *draft, struct slice time, struct slice 
         err = err_set(ERR_INVALID, "expected milliseconds since 1970");
     if (err != ERR_OK)
         return err_wrap(err, "invalid timestamp \"%s\"", quote(time).text);
+    draft_expect(draft, draft->row.time_ns, draft->row.time_ns);
+    if (draft->surveying)
+        return ERR_OK;
     draft_time_report(draft, unit_ns);
     if (epoch_doubt(draft->row.time_ns, unit_ns, doubt)) {
         if (draft->options->unit_ns == 0)
@@ -790,7 +793,7 @@ static enum err read_series(struct json_row *rows, struct draft *draft)
     values.at = take(rows, WORD("values"), '[') ? rows->json.at : NULL;
     if (err == ERR_OK && times.at != NULL && values.at != NULL)
         err = check_others(rows, draft);
-    if (err != ERR_OK || draft->surveying)
+    if (err != ERR_OK || (draft->surveying && draft->sink->expect == NULL))
         return err;
     rows->has_time_name = draft->is_time_guessed = false;
     draft_time_title(draft, WORD(""), WORD("timestamps"));

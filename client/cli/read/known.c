@@ -7,7 +7,8 @@
 /* ROW_MAX is enough for the columns of a row, the fields that their values spill into, and the tags
  * of its table. */
 enum { COLUMNS_MAX = 1 << 16, ROW_MAX = 8 * FIELD_COUNT_MAX, KEY_BYTES_MAX = 4 << 20 };
-enum { PREFIX_SIZE = sizeof(uint16_t) }; /* The size of the table's name. */
+/* The scope, and the size of the table's name. */
+enum { SCOPE_SIZE = sizeof(uint64_t), PREFIX_SIZE = SCOPE_SIZE + sizeof(uint16_t) };
 
 void known_fini(struct known *known)
 {
@@ -21,9 +22,10 @@ void known_fini(struct known *known)
 enum err known_reserve(struct known *known)
 {
     if (known->index.used > COLUMNS_MAX || known->key_bytes > KEY_BYTES_MAX) {
-        uint64_t forgotten = known->forgotten + known->index.used;
+        uint64_t forgotten = known->forgotten + known->index.used, scope = known->scope;
 
         known_fini(known);
+        known->scope = scope;
         known->forgotten = forgotten;
     }
     if (known->index.used + ROW_MAX > known->capacity) {
@@ -57,7 +59,8 @@ static enum err find_by_hash(struct known *known, struct slice table, struct sli
     if (table.size > NAME_SIZE_MAX || name.size > NAME_SIZE_MAX)
         return err_set(ERR_LIMIT, "the name \"%s\" has more than %d bytes",
                        quote(table.size > name.size ? table : name).text, NAME_SIZE_MAX);
-    memcpy(buffer, &prefix, PREFIX_SIZE);
+    memcpy(buffer, &known->scope, SCOPE_SIZE);
+    memcpy(buffer + SCOPE_SIZE, &prefix, sizeof prefix);
     memcpy(buffer + PREFIX_SIZE, table.data, table.size);
     memcpy(buffer + PREFIX_SIZE + table.size, name.data, name.size);
     hash = key_hash(key.data, key.size);
@@ -85,7 +88,8 @@ enum err known_find(struct known *known, struct slice table, struct slice name,
     uint32_t number = known->index.used > 0 ? known->columns[known->last].next : 0;
 
     if (known->index.used == 0 || !slice_equal_short(known->columns[number].name, name) ||
-        !slice_equal_short(known->columns[number].table, table)) {
+        !slice_equal_short(known->columns[number].table, table) ||
+        memcmp(known->columns[number].key, &known->scope, SCOPE_SIZE) != 0) {
         enum err err = find_by_hash(known, table, name, &number);
 
         if (err != ERR_OK)
@@ -109,5 +113,15 @@ const struct known_column *known_find_same(const struct known *other,
 
 enum field_type known_type(const struct known_column *column)
 {
-    return column->type != 0 ? column->type : vote_type(&column->vote);
+    enum field_type voted;
+    unsigned types;
+
+    if (column->type != 0)
+        return column->type;
+    voted = vote_type(&column->vote);
+    if (column->typed == 0)
+        return voted;
+    /* The types are numbered in the order of their precedence. */
+    types = column->typed | (voted != 0 ? 1U << voted : 0);
+    return (enum field_type)__builtin_ctz(types);
 }

@@ -19,6 +19,7 @@ struct known_column {
     uint32_t next;    /* The column that was looked up after this one, which will likely recur. */
     struct vote vote; /* The values that were seen while it had no type, or was a string. */
     enum { KNOWN_UNSOUGHT, KNOWN_PARTLY, KNOWN_WHOLLY } counted; /* By the survey of all files. */
+    uint8_t typed;        /* A bit for the type of each value of a typed row (draft_typed_row()). */
     enum field_type type; /* The type of the table's field, or 0 until the site has been queried. */
     /* The table has a tag of this name. In the entry with an empty name, it means that the table's
      * tags have been fetched. */
@@ -40,6 +41,7 @@ struct known {
     uint32_t capacity;
     uint32_t last;      /* The column of the last lookup. */
     uint64_t forgotten; /* The number of columns that were forgotten. */
+    uint64_t scope; /* Set by the caller. Equal names of different scopes are different columns. */
     size_t key_bytes;
     struct key_index index;
 };
@@ -63,7 +65,8 @@ static inline uint64_t known_number(const struct known *known, const struct know
     return known->forgotten + (uint64_t)(column - known->columns);
 }
 
-/** The type that the field has, or should get by its values. It is 0 if none has shown one. */
+/** The type that the field has, or should get by its values. It is 0 if none has shown one. Among
+ * typed values, a float beats an integer, a number a boolean, and any of them a string. */
 enum field_type known_type(const struct known_column *column);
 
 #endif

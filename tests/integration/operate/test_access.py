@@ -192,6 +192,21 @@ def test_the_admin_socket_of_a_follower_reaches_the_whole_site(site):
         "limits": {"rows_per_second": 0, "bytes_per_second": 0, "series_per_minute": 0, "connections": 4}}
 
 
+def test_an_import_needs_a_reader_unless_it_may_replace(site, tmp_path):
+    def load(text, *options):
+        (tmp_path / "rows").write_text(text)
+        return site.command("import", "--db", "plant", "--node", site.cluster.natives(), *site.flags("writer"),
+                            *options, tmp_path / "rows")
+
+    for text, form, needed in [(ROW, [], []), ("# CONTEXT-DATABASE:plant\n" + ROW, [], []),
+                               ("time,id,v\n1700000000,7,1\n", ["--table", "pump"], ["--tags", "id"])]:
+        for options in [], needed, ["--replace", "--dry-run"]:
+            result = load(text, *form, *options)
+            assert result.returncode == 2 and "the role reader" in result.stderr, result.stderr
+        must(load(text, *form, *needed, "--replace"))
+    assert site.admin("export", "--db", "plant", "--table", "pump", "--to", "1700000001s").count("id=7 v=1i") == 1
+
+
 def test_select_into_needs_a_writer_and_a_continuous_query_an_admin(site):
     site.add("copier", "reader,writer", "--db", "plant")
     site.admin("db", "create", "archive")

@@ -9,7 +9,7 @@ import time
 
 import pytest
 
-from harness import BIN, TIMEOUT
+from harness import BIN, TIMEOUT, spawn, wait_until
 
 LINES = ('t,day=mo,time=Köln day=1i,f=2,s=" a\tb" 1769860800000000000\n'
          't,day=tu,time=Köln day=3i,f=4.125,s="" 1769860800000000000\n')
@@ -111,7 +111,10 @@ def test_an_export_of_victoriametrics(site):
     ("import --table t", "PK\3\4....", 1, "save it as CSV"),
     ("import --format csv", "time,v:float\n", 2, "--table"),
     ("export --db start --table t --where dya=mo", "", 0, '"day"'),
-    ("import --tag a=b", "t v=1 1\n", 2, "do not apply to line protocol"),
+    ("import --omit a", "t v=1 1\n", 2, "does not apply to line protocol"),
+    ("import /", "", 1, "promtool tsdb dump"),
+    ("import", '{ "status": "success",\n"data": {"resultType": "matrix", "result": []}}', 1, "promtool tsdb dump"),
+    ("import --table t", '{"results":[{"statement_id":0}]}', 1, "influx_inspect export"),
     ("import --table t --time-format %H", "", 2, "a year, a month and a day"),
     ("import --zone Berlin", "", 2, "Europe/Berlin")])
 def test_a_slip_is_named_with_its_way_out(site, command, data, code, said):
@@ -228,14 +231,128 @@ def test_files_that_replace_each_other_store_nothing_until_each_has_a_tag(site, 
     assert [row.split()[0] for row in stored(site, "meters")] == ["t,meter=1"] * 2 + ["t,meter=2"] * 2
 
 
-@pytest.mark.parametrize("options, code", [(["--tag", "host"], 1), (["--tags", "host", "--tags", ""], 0)])
-def test_replaced_rows_are_not_counted_as_stored(site, options, code):
-    result = site.run("import", "--db", f"replaced{code}", "--table", "t", "--json", *options,
-                      data="time,host,v\n" + "".join(f"2026-01-31,a,{v}\n" for v in (1, 2, 2)))
-    said = json.loads(result.stdout)
-    assert result.returncode == code and (code or result.stderr == ""), result.stderr
-    assert [said[key] for key in ("rows", "stored", "points", "failed", "replaced", "duplicates")] == [3, 1, 1, 0, 1, 1]
-    assert stored(site, f"replaced{code}") == ["t,host=a v=2 1769817600000000000"]
+def test_rows_replace_each_other_only_on_request_and_are_not_counted_as_stored(site):
+    load = ("import", "--db", "replaced", "--table", "t", "--json", "--tag", "host")
+    text = "time,host,v\n" + "".join(f"2026-01-31,a,{v}\n" for v in (1, 2, 2))
+    result = site.run(*load, data=text)
+    assert result.returncode == 2 and json.loads(result.stdout)["stored"] == 0, result.stderr
+    for _ in range(2):
+        result = ok(site, *load, "--tags", "", data=text)
+        said = json.loads(result.stdout)
+        assert [said[key] for key in "rows stored points failed replaced duplicates".split()] == [3, 1, 1, 0, 1, 1]
+        assert result.stderr == "" and stored(site, "replaced") == ["t,host=a v=2 1769817600000000000"]
+
+
+NOON = 1769860800
+FORMS = {  # The first line, and a line for a time and a value. Each gives rows of the series power,hall=a|b.
+    "csv": ("time,hall:tag,value\n", lambda at, value: f"{at},a|b,{value}\n"),
+    "jsonl": ("", lambda at, value: json.dumps(
+        {"time": at, "table": "power", "tags": {"hall": "a|b"}, "fields": {"value": value}}) + "\n"),
+    "json": ("", lambda at, value: json.dumps(
+        {"metric": {"__name__": "power", "hall": "a|b"}, "values": [value], "timestamps": [at * 1000]}) + "\n"),
+    "lp": ("", lambda at, value: f"power,hall=a|b value={value} {at}000000000\n"),
+    "dump": ("# CONTEXT-DATABASE:d\n", lambda at, value: f"power,hall=a|b value={value} {at}000000000\n"),
+    "prom": ("", lambda at, value: f'{{__name__="power", hall="a|b"}} {value} {at}000\n')}
+
+
+@pytest.mark.parametrize("form", FORMS)
+@pytest.mark.parametrize("piped", [False, True])
+def test_only_replace_changes_a_stored_value(site, tmp_path, form, piped):
+    database = f"guard-{form}-{piped}"
+
+    def load(values, *options):
+        head, line = FORMS[form]
+        text = head + "".join(line(NOON + at, value) for at, value in values.items())
+        path = tmp_path / f"rows.{form}"
+        path.write_text(text)
+        source = ["--format", form] * (form in ("csv", "json", "jsonl")) if piped else [path]
+        return site.run("import", "--db", database, *["--table", "power"] * (form == "csv"), *options, *source,
+                        data=text if piped else None)
+
+    def values():
+        return [line.split()[1] for line in stored(site, database)]
+
+    for rows in {1: 1.5}, {2: 2.5}, {1: 1.5, 2: 2.5, 3: 3.5}:
+        assert load(rows).returncode == 0
+    for options in [], ["--dry-run"]:
+        result = load({0: 0.5, 1: 1.5, 2: 7.5, 3: 8.5}, *options)
+        assert result.returncode == 2 and "at least 2 stored values" in result.stderr, result.stderr
+        assert (f'line {3 + bool(FORMS[form][0])}: power,hall=a|b at 2026-01-31T12:00:02Z: "value" is stored as 2.5, '
+                "but the input has 7.5") in result.stderr
+    assert values() == ["value=1.5", "value=2.5", "value=3.5"]
+    assert load({2: 7.5}, "--replace").returncode == 0 and load({2: 9.5}, "--tag", "meter=2").returncode == 0
+    assert values() == ["value=1.5", "value=3.5", "value=7.5", "value=9.5"]
+
+
+def test_values_of_each_type_are_compared_in_their_own_series(site):
+    line = 't,a=1,b=Köln\\ (2) f=1,i=-2i,u=3u,b=true,s="x" 5\n'
+    ok(site, "import", "--db", "typed", data=line + 't,a=1 f=9,s="" 5\nt f=8 5\n')
+    ok(site, "import", "--db", "typed", data=line.replace("f=1", "new=4,f=1i") + 't,a=1 s="" 5\nt,a=2 f=7 5\nt f=8 5\n')
+    for old, new in ("f=1", "f=1.5"), ("-2i", "2i"), ("3u", "4u"), ("true", "false"), ('"x"', '""'):
+        result = site.run("import", "--db", "typed", data=line.replace(old, new))
+        assert result.returncode == 2 and "at least 1 stored value," in result.stderr, result.stderr
+    assert site.run("import", "--db", "typed", data="t,a=1 f=9 5\nt f=7 5\n").returncode == 2
+
+
+def test_a_dump_whose_rows_replace_each_other_can_be_repeated(site, tmp_path):
+    """Each file is a batch of its own, and so is each context, like InfluxDB's files and its log."""
+    def part(policy, *rows):
+        return f"# CONTEXT-DATABASE:twice\n# CONTEXT-RETENTION-POLICY:{policy}\n" + "".join(f"{row}\n" for row in rows)
+
+    text = part("autogen", "t v=1 1", "t v=5 2") + part("other", "t v=3 1") + part("autogen", "t v=2 1")
+    (tmp_path / "a").write_text(text)
+    (tmp_path / "b").write_text(part("other", "t v=4 1"))
+    ok(site, "import", data=part("autogen", "t v=1 1"))
+    for _ in range(2):
+        ok(site, "import", tmp_path / "a")
+    assert "earlier file" in site.run("import", tmp_path / "a", tmp_path / "b").stderr
+    (tmp_path / "a").write_text(text.replace("v=5", "v=6") + "t v=7 3\n")
+    with open(tmp_path / "a") as redirected:
+        result = subprocess.run([BIN / "millrace", "import", "--node", site.natives()], stdin=redirected,
+                                capture_output=True, text=True, timeout=TIMEOUT)
+    assert result.returncode == 2 and "line 4: t at " in result.stderr and "as 5, but" in result.stderr, result.stderr
+    assert stored(site, "twice/autogen") == ["t v=2 1", "t v=5 2"] and stored(site, "twice/other") == ["t v=3 1"]
+
+
+def test_an_open_pipe_is_stored_until_a_value_differs(site):
+    ok(site, "write", "--db", "open", data="t v=1 1\n")
+    with spawn(BIN / "millrace", "import", "--node", site.natives(), "--db", "open", stdin=subprocess.PIPE,
+               stderr=subprocess.PIPE, text=True, bufsize=1) as command:
+        for value in 2, 3:
+            command.stdin.write(f"t v={value} 2\n")
+            wait_until(lambda: stored(site, "open")[-1] == f"t v={value} 2", "the row is not stored")
+        said = command.communicate("t v=4 1\n", timeout=TIMEOUT)[1]
+    assert command.returncode == 2 and "line 3: " in said and stored(site, "open") == ["t v=1 1", "t v=3 2"], said
+
+
+@pytest.mark.parametrize("piped", [False, True])
+def test_a_dump_keeps_the_values_of_a_field_whose_type_has_changed(site, tmp_path, piped):
+    database = f"changed-{piped}"
+    ok(site, "write", "--db", database, data="live n=1i 1\n")
+    text = ("# CONTEXT-DATABASE:d\ntank v=20i 1\ntank v=21.5 2\ntank v=9007199254740993i 3\n"
+            'door v="1" 1\ndoor v=0 2\nlive n=2 2\nlive n=2.5,n=3.5 3\n')
+    (tmp_path / "dump").write_text(text)
+    load = ("import", "--db", database, "--json", "-" if piped else tmp_path / "dump")
+    dry, real, again = (json.loads(ok(site, *load, *more, data=text).stdout) for more in (["--dry-run"], [], []))
+    assert dry["understood"] == real["understood"] == again["understood"] and real["stored"] == 7
+    assert stored(site, database) == [
+        "door v=0 2", 'door v_string="1" 1', "live n=1i 1", "live n=2i 2", "live n_float=3.5 3", "tank v=20 1",
+        "tank v=21.5 2", "tank v_integer=9007199254740993i 3"]
+
+
+def test_each_policy_of_a_dump_has_its_own_types(site):
+    ok(site, "import", data=dump(("own", "autogen"), ("own", "words")).replace("v=1", 'v="x"'))
+    assert stored(site, "own/autogen") == ["t v=0 1000"] and stored(site, "own/words") == ['t v="x" 1000']
+
+
+def test_a_nan_of_promtool_leaves_a_stored_nan_as_it_is(site, tmp_path):
+    ok(site, "import", "--db", "nans", "--format", "jsonl", data=json.dumps(
+        {"time": NOON + 1, "table": "m", "tags": {}, "fields": {"value": {"float": "nan"}}}))
+    (tmp_path / "dump").write_text("".join(f"m{{}} {value} {NOON + at}.000\n" for at, value in enumerate(
+        [1, "NaN", "+Inf", "NaN"])) + "# EOF\n")
+    ok(site, "import", "--db", "nans", tmp_path / "dump")
+    rows = ok(site, "export", "--db", "nans", "--format", "csv").stdout.split()[1:]
+    assert [row.split(",")[1] for row in rows] == ["1", "nan", "inf", "0x7ff0000000000002"]
 
 
 def test_a_dry_run_shows_the_tags_and_types_of_the_table_and_changes_nothing(site, tmp_path):
@@ -324,7 +441,8 @@ def test_a_dump_keeps_its_databases_and_policies_apart(site, tmp_path):
     (tmp_path / "plain").write_text("t v=9 1000\n")
     for _ in range(2):
         assert json.loads(ok(site, "import", "--json", tmp_path / "dump", tmp_path / "plain").stdout)["stored"] == 4
-    assert [stored(site, name) for name in ("mill/year", "my shop", "mill")] == [[f"t v={i} 1000"] for i in range(3)]
+    assert [stored(site, name) for name in ("mill/year", "my shop", "mill/autogen")] == [
+        [f"t v={i} 1000"] for i in range(3)]
     assert "t v=9 1000" in stored(site, "default")
     assert policies(site, "mill") == {"autogen": ("0s", True), "year": ("0s", False)}
     assert policies(site, "my shop") == {"raw": ("0s", True)}
@@ -332,8 +450,9 @@ def test_a_dump_keeps_its_databases_and_policies_apart(site, tmp_path):
 
 def test_db_renames_the_only_database_of_a_dump(site):
     ok(site, "import", "--db", "new", data=dump(("old", "autogen"), ("_internal", "monitor"), ("old", "year"), ddl=[]))
-    assert [stored(site, name) for name in ("new", "_internal", "new/year")] == [[f"t v={i} 1000"] for i in range(3)]
-    ok(site, "import", "--db", "new/year", data=dump(("old", "month")))
+    assert [stored(site, name) for name in ("new/autogen", "_internal", "new/year")] == [
+        [f"t v={i} 1000"] for i in range(3)]
+    ok(site, "import", "--db", "new/year", "--replace", data=dump(("old", "month")))
     assert stored(site, "new/year") == ["t v=0 1000"] and len(policies(site, "new")) == 2
 
 
@@ -351,7 +470,7 @@ def test_the_ddl_of_a_dump_changes_nothing_that_exists(site):
         "CREATE RETENTION POLICY day ON kept DURATION 1d REPLICATION 1 DEFAULT"]))
     assert '"DROP DATABASE kept" is not executed' in result.stderr
     assert policies(site, "kept") == {"autogen": ("0s", True), "day": ("24h0m0s", False)}
-    assert stored(site, "kept") == ["old v=1 1", "t v=0 1000"]
+    assert stored(site, "kept/autogen") == ["old v=1 1", "t v=0 1000"]
     assert "expire at the age of 24h" in site.run("import", data=dump(("kept", "day"))).stderr
 
 
@@ -368,6 +487,10 @@ def test_expired_rows_fail_an_import_and_the_others_are_stored(site, tmp_path):
 def test_write_says_that_it_ignores_the_contexts_of_a_dump(site):
     result = ok(site, "write", "--db", "flat", data=dump(("elsewhere", "autogen"), ddl=[]))
     assert "millrace import keeps them apart" in result.stderr and stored(site, "flat") == ["t v=0 1000"]
+    for ddl in [], None:
+        result = site.run("write", "--db", "flat", data=dump(("elsewhere", "autogen"), ("elsewhere", "year"), ddl=ddl))
+        assert result.returncode == 2 and "use millrace import" in result.stderr, result.stderr
+    assert stored(site, "flat") == ["t v=0 1000"]
 
 
 @pytest.mark.parametrize("dates, date, decimal, row", [

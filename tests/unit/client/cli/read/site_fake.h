@@ -100,7 +100,8 @@ static enum err feed(struct intake *intake, struct slice text, size_t step)
 static void read_texts(struct site *site, const struct intake_options *options, bool json,
                        const struct slice *texts, size_t count, size_t step)
 {
-    struct intake_sink sink = {site, on_tags, on_types, on_row, on_bad, on_note, on_lost, on_types};
+    struct intake_sink sink = {site,    on_tags, on_types, on_row, on_bad,
+                               on_note, on_lost, on_types, NULL};
     struct intake *intake = intake_new(options, &sink);
     enum err err = ERR_OK;
     size_t size;
