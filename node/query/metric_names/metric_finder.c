@@ -167,8 +167,8 @@ bool metric_finder_needs_tags(const struct metric_finder *finder, const struct m
         if (!metric_list_decides(matcher) && strchr(matcher->name, '_') != NULL)
             return true;
     }
-    for (uint32_t i = 0; entry->converts && i < finder->warner.listed_count; i++) {
-        struct slice label = finder->warner.listed[i];
+    for (uint32_t i = 0; entry->converts && i < finder->ambiguity.listed_count; i++) {
+        struct slice label = finder->ambiguity.listed[i];
 
         if (slice_equal(label, slice_from_text("_")) ||
             (memmem(label.data, label.size, "__", 2) != NULL &&
@@ -216,32 +216,31 @@ struct slice metric_finder_tag(const struct columns *tags, const char *label)
     return find_tag(tags, slice_from_text(label), &(struct slice){0});
 }
 
-static void check_label(const struct metric_warner *warner, const struct metric_entry *entry,
-                        const struct columns *tags, struct slice label)
+static enum err check_label(const struct metric_entry *entry, const struct columns *tags,
+                            struct slice label)
 {
     struct slice other, tag = find_tag(tags, label, &other);
-    char text[METRIC_CLASH_SIZE];
 
     if (other.size == 0)
-        return;
-    if (snprintf(text, sizeof text,
-                 "several tags have one converted name, and merge or hide each other: use their "
-                 "own names; %s is \"%s\" and \"%s\" of \"%s\"",
-                 quote(label).text, quote(tag).text, quote(other).text,
-                 quote(slice_from_text(entry->table)).text) >= (int)sizeof text)
-        text[encoding_valid(slice_from_text(text))] = '\0';
-    warner->warn(warner->arg, text);
+        return ERR_OK;
+    return err_set(ERR_INVALID,
+                   "several tags have one converted name, so use their own names: %s is \"%s\" and "
+                   "\"%s\" of \"%s\"",
+                   quote(label).text, quote(tag).text, quote(other).text,
+                   quote(slice_from_text(entry->table)).text);
 }
 
-void metric_finder_check_tags(const struct metric_finder *finder, const struct metric_entry *entry,
-                              const struct columns *tags)
+enum err metric_finder_check_tags(const struct metric_finder *finder,
+                                  const struct metric_entry *entry, const struct columns *tags)
 {
-    const struct metric_warner *warner = &finder->warner;
+    const struct metric_ambiguity *ambiguity = &finder->ambiguity;
+    enum err err = ERR_OK;
 
-    if (warner->warn == NULL || tags->rows < 2)
-        return;
-    for (uint32_t i = 0; i < entry->selector->count; i++)
-        check_label(warner, entry, tags, slice_from_text(entry->selector->matchers[i].name));
-    for (uint32_t i = 0; i < warner->listed_count && i < LISTED_CHECKS_MAX; i++)
-        check_label(warner, entry, tags, warner->listed[i]);
+    if (tags->rows < 2)
+        return ERR_OK;
+    for (uint32_t i = 0; err == ERR_OK && i < entry->selector->count; i++)
+        err = check_label(entry, tags, slice_from_text(entry->selector->matchers[i].name));
+    for (uint32_t i = 0; err == ERR_OK && i < ambiguity->listed_count && i < LISTED_CHECKS_MAX; i++)
+        err = check_label(entry, tags, ambiguity->listed[i]);
+    return err;
 }

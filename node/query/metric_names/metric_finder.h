@@ -15,11 +15,13 @@
 
 enum { METRIC_BATCH_MAX = 64 }; /* The most fields that are queried at once. */
 
-/** Receives the warning that a converted label name fits several tags. All members are borrowed. */
-struct metric_warner {
-    void (*warn)(void *arg, const char *text); /* NULL: there are no warnings. */
-    void *arg;
-    const struct slice *listed; /* The classic labels that the query uses outside of matchers. */
+/** What a request does with a name that fits several fields or tags. */
+struct metric_ambiguity {
+    /* It fails. Otherwise it is only logged, which suits a request that returns all series as they
+     * are, and computes nothing. */
+    bool is_refused;
+    const struct slice
+        *listed; /* Borrowed: the classic labels that are used outside of matchers. */
     uint32_t listed_count;
 };
 
@@ -31,7 +33,7 @@ struct metric_finder {
     /* Finders that run one after the other may share a lookup, and with it the schema. It must have
      * been given all their selectors, or none. If this is NULL, the finder uses its own. */
     struct metric_lookup *lookup;
-    struct metric_warner warner;
+    struct metric_ambiguity ambiguity;
 
     bool done;                 /* Once this is set, `scope` and `list` are final. */
     struct metric_scope scope; /* As requested, but with the storage name of its policy. */
@@ -60,9 +62,11 @@ MUST_CHECK enum err metric_finder_step(struct metric_finder *finder, struct job_
  * converted name of a tag, or if a listed label looks like a name converted from another alphabet.
  * A listed label such as rack_id is too common to justify the extra query. */
 bool metric_finder_needs_tags(const struct metric_finder *finder, const struct metric_entry *entry);
-/** Warn of each label to which several tags are converted. `tags` is the result of QUERY_LABELS. */
-void metric_finder_check_tags(const struct metric_finder *finder, const struct metric_entry *entry,
-                              const struct columns *tags);
+/** Refuse a label to which several tags are converted, with ERR_INVALID. `tags` is the result of
+ * QUERY_LABELS. */
+MUST_CHECK enum err metric_finder_check_tags(const struct metric_finder *finder,
+                                             const struct metric_entry *entry,
+                                             const struct columns *tags);
 /** Return the tag that a label means, given the result of QUERY_LABELS. That is the tag with
  * exactly this name, or else the first in sort order that is converted to it, or else `label`
  * itself. */

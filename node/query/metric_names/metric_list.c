@@ -81,19 +81,15 @@ bool metric_list_clash_by_accident(const struct metric_entry *one, const struct 
                                                 (strcmp(other->field, REMOTE_WRITE_FIELD) == 0);
 }
 
-void metric_list_describe_clash(const struct metric_entry *one, const struct metric_entry *other,
-                                char text[METRIC_CLASH_SIZE])
+enum err metric_list_refuse_clash(const struct metric_entry *one, const struct metric_entry *other)
 {
-    int size = snprintf(
-        text, METRIC_CLASH_SIZE,
-        "several fields have one metric name, and merge or hide each other: choose one by its own "
-        "name, or with __table__ and __field__; %s is field \"%s\" of \"%s\" and \"%s\" of \"%s\"",
+    return err_set(
+        ERR_INVALID,
+        "several fields have one metric name, so choose one by its own name, or with __table__ and "
+        "__field__: %s is field \"%s\" of \"%s\" and \"%s\" of \"%s\"",
         quote(slice_from_text(one->name)).text, quote(slice_from_text(one->field)).text,
         quote(slice_from_text(one->table)).text, quote(slice_from_text(other->field)).text,
         quote(slice_from_text(other->table)).text);
-
-    if (size >= METRIC_CLASH_SIZE)
-        text[encoding_valid(slice_from_text(text))] = '\0';
 }
 
 static enum err set_name(struct metric_entry *entry, struct job_memory *memory,

@@ -20,8 +20,6 @@
 #include "node/query/core/job.h"
 #include "node/query/metric_names/selector.h"
 
-enum { METRIC_CLASH_SIZE = 256 };
-
 /** The database that a request reads, and the form in which it wants names. */
 struct metric_scope {
     char database[NAME_SIZE_MAX + 1];
@@ -83,9 +81,9 @@ bool metric_list_clash(const struct metric_entry *one, const struct metric_entry
  * its output leaves such a pair behind. */
 bool metric_list_clash_by_accident(const struct metric_entry *one,
                                    const struct metric_entry *other);
-/** Write a warning about two such entries. */
-void metric_list_describe_clash(const struct metric_entry *one, const struct metric_entry *other,
-                                char text[METRIC_CLASH_SIZE]);
+/** Set the error that names two entries of one metric name. Returns ERR_INVALID. */
+MUST_CHECK enum err metric_list_refuse_clash(const struct metric_entry *one,
+                                             const struct metric_entry *other);
 
 /** Whether a selector can have entries that are `by_own_name`. That is so if it names a metric that
  * is not classic, or if its regular expression for the name is not pure ASCII. */

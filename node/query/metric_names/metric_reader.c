@@ -53,8 +53,7 @@ struct metric_reader {
     const struct source *sampled;
     int64_t sampled_ms;
     uint64_t sampled_value;
-    bool has_changed, has_warned; /* The series has changed its source, or has got a warning. */
-    bool has_checked;             /* The merged sources have been checked for clashes. */
+    bool has_checked; /* The merged sources have been checked for clashes. */
     bool is_requesting;
     struct job_request request; /* For a list of tags. */
     uint32_t work;
@@ -68,12 +67,6 @@ static enum err end_step(enum job_next how, enum job_next *next)
 {
     *next = how;
     return ERR_END;
-}
-
-static void log_warning(void *arg, const char *text)
-{
-    (void)arg;
-    log_every(CLASH_LOG_MS, LOG_WARN, "prometheus: %s", text);
 }
 
 /* ---- Lifetime ------------------------------------------------------------------------------ */
@@ -90,9 +83,7 @@ enum err metric_reader_new(struct job_env *env, const struct metric_reader_spec 
                                             .selectors = spec->selectors,
                                             .selector_count = spec->selector_count,
                                             .lookup = spec->lookup,
-                                            .warner = spec->warner};
-    if (spec->warner.warn == NULL)
-        reader->finder.warner.warn = log_warning;
+                                            .ambiguity = spec->ambiguity};
     *ret_reader = reader;
     return ERR_OK;
 }
@@ -210,8 +201,9 @@ static enum err open_source(struct metric_reader *reader, struct job_env *env, e
     }
     if (reader->request.outcome.code != ERR_OK)
         return err_restore(&reader->request.outcome);
-    metric_finder_check_tags(&reader->finder, source->entry, &reader->request.columns);
-    err = put_conditions(source, &reader->request.columns, &env->memory, &query);
+    err = metric_finder_check_tags(&reader->finder, source->entry, &reader->request.columns);
+    if (err == ERR_OK)
+        err = put_conditions(source, &reader->request.columns, &env->memory, &query);
     job_request_clear(env, &reader->request);
     query.but = true;
     query.limit = spec->newest ? 1 : 0;
@@ -329,17 +321,8 @@ static int compare(const struct metric_reader *reader, struct source *one, struc
     return order != 0 ? order : (int)a_count - (int)b_count;
 }
 
-static void warn_of_clash(const struct metric_reader *reader, const struct metric_entry *one,
-                          const struct metric_entry *other)
-{
-    char text[METRIC_CLASH_SIZE];
-
-    metric_list_describe_clash(one, other, text);
-    reader->finder.warner.warn(reader->finder.warner.arg, text);
-}
-
 /* All merged sources must be at their first series. */
-static void check_clashes(const struct metric_reader *reader)
+static enum err check_clashes(const struct metric_reader *reader)
 {
     const struct metric_entry *before = NULL;
 
@@ -349,9 +332,10 @@ static void check_clashes(const struct metric_reader *reader)
         if (source->at == ROW_END)
             continue;
         if (before != NULL && metric_list_clash_by_accident(before, source->entry))
-            warn_of_clash(reader, before, source->entry);
+            return metric_list_refuse_clash(before, source->entry);
         before = source->entry;
     }
+    return ERR_OK;
 }
 
 /* List the sources that have the first series in `series`, which is NULL if the merged sources have
@@ -384,8 +368,9 @@ static enum err choose(struct metric_reader *reader, struct job_env *env, enum j
             source->at = ROW_NEXT;
         }
     }
-    if (!reader->has_checked)
-        check_clashes(reader);
+    if (!reader->has_checked && reader->spec.ambiguity.is_refused &&
+        check_clashes(reader) != ERR_OK)
+        return ERR_INVALID;
     reader->has_checked = true;
     reader->work += SERIES_WORK * (reader->merged_to - reader->merged_from);
     reader->series = best;
@@ -476,11 +461,10 @@ static enum err next_series(struct metric_reader *reader, struct job_env *env, e
     tags = row_reader_series_tags(reader->series->rows, 0);
     reader->entry = reader->series->entry;
     reader->sampled = NULL;
-    reader->has_changed = reader->has_warned = false;
     range_labels_of(reader->entry->name, tags->tags, tags->count,
                     metric_list_converts(reader->spec.scope, reader->entry, reader->spec.labels),
                     &reader->labels);
-    if (reader->spec.warner.warn == NULL && reader->entry->converts)
+    if (!reader->spec.ambiguity.is_refused && reader->entry->converts)
         check_origins(reader, tags);
     return ERR_OK;
 }
@@ -533,25 +517,23 @@ static struct source *find_next_row(const struct metric_reader *reader)
     return best;
 }
 
-/* Whether to return a sample whose source is not that of the last one. One field that follows
- * another is an agent that has changed its output, but two that disagree at the same time, or that
- * take turns, are more likely different things. */
-static bool follows(struct metric_reader *reader, const struct metric_sample *sample)
+/* Check a sample whose source is not that of the last one. One field that follows another is an
+ * agent that has changed its output, but two that disagree at the same time are different things. */
+static enum err check_change(const struct metric_reader *reader, const struct metric_sample *sample)
 {
-    bool is_same_time = sample->time_ms == reader->sampled_ms;
+    const struct metric_entry *before = reader->sampled->entry, *now = reader->current->entry;
 
-    if (!reader->has_warned &&
-        (is_same_time ? sample->value != reader->sampled_value : reader->has_changed)) {
-        warn_of_clash(reader, reader->sampled->entry, reader->current->entry);
-        reader->has_warned = true;
-    }
-    reader->has_changed |= !is_same_time;
-    return !is_same_time && !reader->spec.newest;
+    if (metric_list_clash_by_accident(before, now) ||
+        (sample->time_ms == reader->sampled_ms && sample->value != reader->sampled_value))
+        return metric_list_refuse_clash(before, now);
+    return ERR_OK;
 }
 
 enum err metric_reader_next(struct metric_reader *reader, struct job_env *env,
                             struct metric_sample *ret_sample, enum job_next *next)
 {
+    bool has_changed;
+
     do {
         enum err err = ERR_OK;
 
@@ -571,8 +553,10 @@ enum err metric_reader_next(struct metric_reader *reader, struct job_env *env,
                                    .entry = reader->entry,
                                    .time_ms = time_ms_of(reader->current),
                                    .value = float_bits(reader->current)};
-    } while (reader->sampled != NULL && reader->sampled != reader->current &&
-             !follows(reader, ret_sample));
+        has_changed = reader->sampled != NULL && reader->sampled != reader->current;
+        if (has_changed && check_change(reader, ret_sample) != ERR_OK)
+            return ERR_INVALID;
+    } while (has_changed && (ret_sample->time_ms == reader->sampled_ms || reader->spec.newest));
     reader->sampled = reader->current;
     reader->sampled_ms = ret_sample->time_ms;
     reader->sampled_value = ret_sample->value;

@@ -4,8 +4,8 @@
  *     schema --metric_finder.h--> fields --a row_reader.h for each of a batch--> merged by labels
  *
  * Each series is returned once. Fields with the same metric name are in the same batch, and the
- * samples that they have for equal labels are merged by time. Within one millisecond, the first
- * entry of the list wins. The reader warns if the fields seem to be different things.
+ * samples that they have for equal labels are merged by time. If one would hide another, or
+ * the fields share the name only by accident, the reader fails with ERR_INVALID.
  *
  * Series come in the sort order of Prometheus, applied to the tags as they are stored. With more
  * than one batch, they come name by name, which is the same order unless a label sorts before
@@ -32,7 +32,7 @@ struct metric_reader_spec {
     bool newest;
     struct metric_lookup *lookup; /* As in struct metric_finder; may be NULL. */
     enum metric_labels labels;
-    struct metric_warner warner; /* If it is zeroed, warnings go to the log. */
+    struct metric_ambiguity ambiguity;
 };
 
 struct metric_sample {

@@ -82,8 +82,7 @@ def test_federation_and_remote_read_keep_fields_apart(node):
     assert read(("__name__", "=", "oven_湿度")) == [{"__name__": "oven_湿度", "车间": "a", "设备": "1"}]
     assert [each["__name__"] for each in read(("车间", "=", "a"))] == ["oven_温度", "oven_湿度"]
     assert len(read(("车间", "=", "a"), **{"User-Agent": "Prometheus/2.42.0"})) == 2
-    assert len(federate("a_b_c")) == 1
-    assert 'a_b_c is field "c" of "a_b" and "b_c" of "a"' in node.log.read_text()
+    assert "a_b_c is field" in node.get("/federate?db=plant&match[]=a_b_c", node.http)[1]
 
 
 def test_federation_keeps_tables_of_values_apart(node):
@@ -113,13 +112,13 @@ def test_a_converted_name_follows_new_and_dropped_tables(node):
         assert len(results(node, "net_io_rx")) == 2
 
 
-def test_rules_use_own_names_and_report_warnings_and_failed_labels(node):
+def test_rules_use_own_names_and_report_ambiguous_ones_and_failed_labels(node):
     def rule(name):
         return api(node, "rules", **{"rule_name[]": name})["groups"][0]["rules"][0]
 
     assert wait_until(lambda: active(node, "Hot"), node.tail)[0]["labels"] == {"alertname": "Hot", "车间": "a", "设备": "1"}
     wait_until(lambda: active(node, "Hot")[0]["annotations"] == {"text": "1 has 12%"}, node.tail)
-    assert "several fields" in wait_until(lambda: rule("Ambiguous").get("warnings"), node.tail)[0]
+    assert "several fields" in wait_until(lambda: rule("Ambiguous").get("lastError"), node.tail)
     assert "warnings" not in rule("Hot")
     assert "the template of severity" in wait_until(lambda: rule("Unrouted").get("lastError"), node.tail)
     alert, = active(node, "Unrouted")

@@ -20,7 +20,7 @@ static void set_up(void)
 {
     rig = query_rig_new(2);
     query_rig_write(rig, "d",
-                    slice_from_text("oven,id=a temp=260,温度=1,湿度=2 0\noven,id=b temp=270 0\n"
+                    slice_from_text("oven,id=a temp=260 0\noven,id=b temp=270 0\n"
                                     "slow,level=critical value=1 0\n"));
 }
 
@@ -111,10 +111,10 @@ Test(rule_queries, alerts_share_results_and_the_time_of_their_rule)
 
 Test(rule_queries, a_rule_reports_the_warnings_of_all_its_queries)
 {
-    evaluate("oven___ > 200", "x", "y");
-    cr_expect_not_null(strstr(outcome.warnings, "several fields"));
-    evaluate("vector(1)", "x", "{{ query `oven___` | len }}");
-    cr_expect_not_null(strstr(outcome.warnings, "several fields"));
+    evaluate("quantile(2, oven_temp)", "x", "y");
+    cr_expect_not_null(strstr(outcome.warnings, "between 0 and 1"));
+    evaluate("vector(1)", "x", "{{ query `quantile(2, oven_temp)` | len }}");
+    cr_expect_not_null(strstr(outcome.warnings, "between 0 and 1"));
 }
 
 Test(rule_queries, a_template_finds_a_tag_by_its_own_name_or_warns)

@@ -51,6 +51,18 @@ static void expect(const char *text, const char *expected)
     expect_warning(text, expected, NULL);
 }
 
+static void expect_refusal(const char *text, const char *part)
+{
+    for (int pushes = 0; pushes <= 1; pushes++) {
+        struct promql_trial trial = {.text = slice_from_text(text)};
+
+        query_rig_without(pushes ? NULL : "rule.ranges");
+        cr_assert_eq(promql_rig_run(rig, &trial), ERR_INVALID, "%s (pushes: %d)", text, pushes);
+        cr_expect_not_null(strstr(err_detail(), part), "%s: %s", text, err_detail());
+        bytes_fini(&trial.samples);
+    }
+}
+
 Test(promql_spelling, converted_names_give_converted_labels)
 {
     expect("net_rx{'if.name'='a'}",
@@ -100,9 +112,9 @@ Test(promql_spelling, a_tag_that_is_listed_by_both_names_has_both)
 
 Test(promql_spelling, fields_never_share_a_name_in_silence)
 {
-    expect_warning("max(oven___)", "0 {} 250\n", "\"温度\" of \"oven\" and \"湿度\" of \"oven\"");
-    expect_warning("sum(a_b_c)", "0 {} 3\n", "\"c\" of \"a_b\" and \"b_c\" of \"a\"");
-    expect_warning("t_a_b", "0 {__name__=\"t_a_b\"} 2\n", "several fields");
+    expect_refusal("max(oven___)", "\"温度\" of \"oven\" and \"湿度\" of \"oven\"");
+    expect_refusal("sum(a_b_c)", "\"c\" of \"a_b\" and \"b_c\" of \"a\"");
+    expect_refusal("t_a_b", "several fields");
     expect("a_b_c{id='2'} + a_b_c{__table__='a'}", "0 {id=\"2\"} 4\n");
     expect("{__name__=~'t_.*'}", "0 {__name__=\"t_a.b\"} 1\n0 {__name__=\"t_a_b\"} 2\n");
     expect("max by (__name__) ({'车间'='a', __name__!='oven_rated'})",
@@ -132,25 +144,25 @@ Test(promql_spelling, a_series_that_has_changed_its_protocol_is_one_series)
     expect("irate(one_v[1m])", "0 {} 2\n");
 }
 
-Test(promql_spelling, sources_that_disagree_or_alternate_have_a_warning)
+Test(promql_spelling, sources_may_alternate_but_not_disagree)
 {
     query_rig_write(rig, "d", slice_from_text(moved));
     query_rig_write(rig, "d",
                     slice_from_text("moved_v,if_name=b value=2 0\n"
                                     "moved_v,if_name=a value=35 -5000000000\n"));
-    expect_warning("sum(moved_v{if_name='b'})", "0 {} 2\n", "several fields");
-    expect_warning("sum(count_over_time(moved_v{if_name='a'}[1m]))", "0 {} 5\n", "several fields");
+    expect_refusal("sum(moved_v{if_name='b'})", "several fields");
+    expect("sum(count_over_time(moved_v{if_name='a'}[1m]))", "0 {} 5\n");
 }
 
-Test(promql_spelling, a_label_that_fits_several_tags_has_a_warning)
+Test(promql_spelling, a_label_that_fits_several_tags_is_refused)
 {
-    const char *warning = "__ is \"设备\" and \"车间\" of \"oven\"";
+    const char *cause = "__ is \"设备\" and \"车间\" of \"oven\"";
 
-    expect_warning("sum by (__) ({'oven_温度', __='1'})", "0 {__=\"1\"} 250\n", warning);
-    expect_warning("sum by (___) (-{'oven_温度'})", "0 {___=\"a\"} -350\n", warning);
-    expect_warning("sum by (__) (oven_rated) > 450", "0 {__=\"1\"} 500\n", warning);
+    expect_refusal("sum by (__) ({'oven_温度', __='1'})", cause);
+    expect_refusal("sum by (___) (-{'oven_温度'})", cause);
+    expect_refusal("sum by (__) (oven_rated) > 450", cause);
     query_rig_write(rig, "d", slice_from_text("two,a.b=1 v=1 0\ntwo,a-b=1 v=2 0\n"));
-    expect_warning("sum(two_v{a_b='1'})", "0 {} 2\n", "a_b is \"a-b\" and \"a.b\" of \"two\"");
+    expect_refusal("sum(two_v{a_b='1'})", "a_b is \"a-b\" and \"a.b\" of \"two\"");
     expect("sum(both_v{a_b='2'}) + sum(net_rx{if_name='b'})", "0 {} 3\n");
 }
 
@@ -183,17 +195,10 @@ Test(promql_spelling, any_charge_may_fail)
     }
 }
 
-Test(promql_spelling, series_that_hide_each_other_cause_a_warning)
+Test(promql_spelling, series_that_would_hide_each_other_are_refused)
 {
-    struct promql_trial trial = {.text = slice_from_text("same_v")};
-    bool has_warned = false;
-
-    query_rig_write(rig, "d", slice_from_text("same,a.b=1 v=1 0\nsame,a-b=1 v=1 0\n"));
-    cr_assert_eq(promql_rig_run(rig, &trial), ERR_OK, "%s", err_detail());
-    cr_assert_str_eq((char *)trial.samples.data, "0 {__name__=\"same_v\", a_b=\"1\"} 1\n", "%s",
-                     trial.samples.data);
-    for (uint32_t i = 0; i < trial.warnings.count; i++)
-        has_warned |= text_starts_with(trial.warnings.texts[i], "several stored series of same_v");
-    cr_assert(has_warned, "%s", trial.warnings.texts[0]);
-    bytes_fini(&trial.samples);
+    query_rig_write(rig, "d", slice_from_text("same,a.b=1 v=1 0\nsame,a-b=1 v=2 0\n"));
+    expect_refusal("same_v", "several stored series of same_v");
+    expect_refusal("same_v[1m]", "several stored series of same_v");
+    expect("sum by ('a.b') (same_v) > 1", "0 {} 2\n");
 }
