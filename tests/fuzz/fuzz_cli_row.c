@@ -54,6 +54,13 @@ static enum err keep_types(void *ctx, struct line *row, bool any_bytes)
     return ERR_OK;
 }
 
+static enum err find_no_field(void *ctx, struct line *row, bool any_bytes)
+{
+    (void)ctx, (void)any_bytes;
+    CHECK(row->field_count == 1);
+    return ERR_OK;
+}
+
 static void on_bad(void *ctx, uint64_t number)
 {
     (void)ctx;
@@ -99,8 +106,8 @@ static bool fits_a_site(const struct line *row)
 
 static enum err check_row(void *ctx, const struct line *row, bool any_bytes)
 {
-    static const struct intake_sink sink = {NULL,    no_tags, keep_types, compare_row, on_bad,
-                                            on_note, on_bad,  keep_types, NULL};
+    static const struct intake_sink sink = {NULL,    no_tags, keep_types,    compare_row, on_bad,
+                                            on_note, on_bad,  find_no_field, NULL};
     static const struct intake_options options;
     struct cli_row_printer printer = {.format = CLI_ROW_JSONL};
     struct intake *second;
@@ -140,8 +147,8 @@ static void read_file(const uint8_t *data, size_t size, struct bytes *text)
 
 static void read_rows(uint8_t choice, const struct bytes *text)
 {
-    static const struct intake_sink sink = {NULL,    no_tags, keep_types, check_row, on_bad,
-                                            on_note, on_bad,  keep_types, NULL};
+    static const struct intake_sink sink = {NULL,    no_tags, keep_types,    check_row, on_bad,
+                                            on_note, on_bad,  find_no_field, NULL};
     static const char *const tags[] = {"host"};
     struct intake_options options = {.table = choice & 2 ? NULL : "t",
                                      .tags = choice & 4 ? tags : NULL,

@@ -13,7 +13,7 @@
 enum {
     QUICK_SIZE_MAX = 24, /* A longer number may be too long to be read. */
     FLOAT_DIGITS = 15,   /* A float holds every integer of this many digits. */
-    GROUPS_MAX = 4,      /* Those of the largest amount without a fraction. */
+    GROUPS_MAX = 4,      /* More groups are rarely an amount. */
 };
 
 struct number {
@@ -167,9 +167,9 @@ enum cell_groups cell_groups(struct slice text)
                    : CELL_UNGROUPED;
     if (mark == ',' && count == 2)
         return !has_triples ? CELL_UNGROUPED : first == 3 ? CELL_PAIR : CELL_THOUSANDS;
-    if (!has_triples || count > GROUPS_MAX)
+    if (!has_triples || (first == 3 && count > GROUPS_MAX))
         return CELL_LIST;
-    return first == 3 ? CELL_TRIPLES : CELL_THOUSANDS;
+    return first == 3 || count > GROUPS_MAX ? CELL_TRIPLES : CELL_THOUSANDS;
 }
 
 static bool is_dashes(struct slice text)
@@ -208,23 +208,32 @@ enum cell_look cell_look(struct slice text)
     return is_dashes(text) || cell_among(text, "n/a na #n/a null none ") ? CELL_MISSING : CELL_TEXT;
 }
 
-bool cell_is_large(struct slice text)
+bool cell_is_large(struct slice text, char mark)
 {
+    size_t size = text.size;
+    struct number number;
     uint64_t bits;
 
-    if (text.size <= FLOAT_DIGITS || cell_look(text) != CELL_WHOLE)
+    if (size <= FLOAT_DIGITS)
         return false;
-    return !cell_read(text, FIELD_INT, '.', &bits) ||
+    while (size > 1 && text.data[size - 1] == '0')
+        size--;
+    if (text.data[size - 1] == mark)
+        text.size = size - 1;
+    if (memchr(text.data, mark, text.size) != NULL || !read_number(text, mark, &number) ||
+        number.decimal.fraction)
+        return false;
+    return !cell_read(text, FIELD_INT, mark, &bits) ||
            ((int64_t)bits < 0 ? -bits : bits) > FIELD_FIT_WHOLE_MAX;
 }
 
-bool cell_fits_float(struct slice text)
+bool cell_fits_float(struct slice text, char mark)
 {
     char digits[DECIMAL_SIZE_MAX], printed[DECIMAL_SIZE_MAX + 16];
     size_t count = 0;
     uint64_t bits;
 
-    if (text.size > sizeof digits || !cell_read(text, FIELD_FLOAT, '.', &bits))
+    if (text.size > sizeof digits || !cell_read(text, FIELD_FLOAT, mark, &bits))
         return false;
     for (size_t i = 0; i < text.size; i++)
         if (text.data[i] >= (count == 0 ? '1' : '0') && text.data[i] <= '9')

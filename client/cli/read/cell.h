@@ -6,8 +6,8 @@
  *     boolean   true, false; where a boolean is wanted also t, f, yes, no, on, off, 1, 0
  *
  * A thousands separator counts only before exactly three digits. A number therefore reveals its own
- * decimal separator, unless it looks like 1,234 or 1.234. Five groups or more without a fraction
- * look like a text, since they are more often a list. Integers are exact, because they never pass
+ * decimal separator, unless it looks like 1,234 or 1.234. Five or more groups of three digits look
+ * like a text, since they are more often a list. Integers are exact, because they never pass
  * through a float.
  *
  * Thread    Any.
@@ -47,11 +47,12 @@ struct slice cell_trim(struct slice text);
 bool cell_has_digit_first(struct slice text);
 enum cell_look cell_look(struct slice text);
 enum cell_groups cell_groups(struct slice text);
-/** Whether the text is a whole number that may be too large for a float, beyond 2^53. */
-bool cell_is_large(struct slice text);
+/** Whether the text is a whole number beyond 2^53, which a float may round. It may end in .0, but
+ * has no exponent. `mark` is as for cell_read(). */
+bool cell_is_large(struct slice text, char mark);
 /** Whether a float keeps all digits of such a number, or it is a float that was printed with zeros
  * for the digits that do not count. */
-bool cell_fits_float(struct slice text);
+bool cell_fits_float(struct slice text, char mark);
 /** Whether a spreadsheet shows the text in place of a value: ####, #N/A, #DIV/0! or #NAME?. */
 bool cell_is_error(struct slice text);
 

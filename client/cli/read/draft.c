@@ -271,7 +271,7 @@ enum err draft_tag(struct draft *draft, struct slice name, struct slice value)
     return err == ERR_OK ? add_tag(draft, name, value) : err;
 }
 
-/* Count a value for the type of its column, unless a survey has done so. A string field goes on
+/* Count a trimmed value for the type of its column, unless a survey has done so. A string field goes on
  * counting, which tells whether a later number is a reading or one of its texts. */
 static void count_value(const struct draft *draft, struct known_column *column,
                         struct draft_value value)
@@ -295,9 +295,9 @@ static void count_value(const struct draft *draft, struct known_column *column,
         known_type(column) != 0)
         return;
     if (value.form == DRAFT_QUOTED)
-        vote_add_string(&column->vote, cell_trim(value.text));
+        vote_add_string(&column->vote, value.text);
     else
-        vote_add(&column->vote, cell_trim(value.text), value.form == DRAFT_INTEGER);
+        vote_add(&column->vote, value.text, value.form == DRAFT_INTEGER);
 }
 
 /* Learn the decimal separator from a cell that is not a string. Returns false if the cell stands
@@ -382,6 +382,7 @@ static enum err look_up_type(struct draft *draft, struct known_column *column)
 static enum err add_field(struct draft *draft, struct slice name, struct known_column *column,
                           struct draft_value value)
 {
+    struct slice text = cell_trim(value.text);
     bool is_stated = value.type != 0;
     uint32_t at;
     enum err err = ERR_OK;
@@ -399,21 +400,20 @@ static enum err add_field(struct draft *draft, struct slice name, struct known_c
     if (err != ERR_OK)
         return err;
     if (!is_stated)
-        count_value(draft, column, value);
+        count_value(draft, column, (struct draft_value){.text = text, .form = value.form});
     if (draft->only_counts)
         return ERR_OK;
     if (!is_stated) {
         if (draft->surveying && !draft->ours)
-            draft_rivals_value(draft, column, cell_trim(value.text));
+            draft_rivals_value(draft, column, text);
         if (column->type == 0 && !draft->surveying && !column->is_looked_up &&
-            cell_look(cell_trim(value.text)) == CELL_MISSING)
+            cell_look(text) == CELL_MISSING)
             err = look_up_type(draft, column);
         value.type = known_type(column);
     }
     if (err != ERR_OK || (value.text.size == 0 && value.type != FIELD_STRING && !draft->ours))
         return err;
-    if (value.form == DRAFT_CELL && value.type != FIELD_STRING &&
-        !weigh_cell(draft, name, cell_trim(value.text)))
+    if (value.form == DRAFT_CELL && value.type != FIELD_STRING && !weigh_cell(draft, name, text))
         return ERR_OK;
     if (draft->surveying)
         column->shown = value.type;
@@ -549,7 +549,7 @@ static char mark_of(struct draft *draft, struct slice text, enum draft_form form
 
 enum err draft_check_lists(const struct draft *draft)
 {
-    bool has_point = draft->saw_point && !draft->saw_comma;
+    bool has_comma = draft->saw_comma && !draft->saw_point;
 
     for (uint32_t i = 0; i < draft->known.index.used && draft->options->decimal == 0; i++) {
         const struct known_column *column = &draft->known.columns[i];
@@ -558,7 +558,7 @@ enum err draft_check_lists(const struct draft *draft)
         if (field_type_is_number(column->shown) && field_type_is_number(vote_type(vote)) &&
             vote_doubts(vote, CELL_TRIPLES) &&
             (vote_has_groups(vote, CELL_TRIPLES) ||
-             (has_point && vote_has_groups(vote, CELL_PAIR))))
+             (!has_comma && vote_has_groups(vote, CELL_PAIR))))
             return err_set(ERR_CANCELED,
                            "column \"%s\" has groups of three digits, which may be lists or large "
                            "numbers: " LIST_ADVICE,
@@ -574,9 +574,10 @@ static enum err check_number(struct draft *draft, uint32_t at, struct slice text
     const struct line_field *field = &draft->row.fields[at];
     struct draft_slot *slot = &draft->slots[at];
     enum cell_groups groups = cell_groups(text);
+    bool is_float = draft->ours && slot->form == DRAFT_BARE;
 
-    if (groups == CELL_LIST ||
-        (field->type == FIELD_FLOAT && cell_is_large(text) && !cell_fits_float(text))) {
+    if (groups == CELL_LIST || (field->type == FIELD_FLOAT && !is_float &&
+                                cell_is_large(text, mark) && !cell_fits_float(text, mark))) {
         slot->is_read = false;
         return ERR_OK;
     }
@@ -627,7 +628,7 @@ static enum field_type own_type(struct slice text, enum draft_form form, char ma
         return FIELD_STRING;
     if (look == CELL_BOOLEAN)
         return FIELD_BOOL;
-    if (form == DRAFT_INTEGER || cell_is_large(text))
+    if (form == DRAFT_INTEGER || cell_is_large(text, mark))
         return cell_read(text, FIELD_INT, mark, &bits)    ? FIELD_INT
                : cell_read(text, FIELD_UINT, mark, &bits) ? FIELD_UINT
                                                           : FIELD_STRING;

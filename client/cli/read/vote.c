@@ -70,13 +70,15 @@ static void add_large(struct vote *vote, struct slice text)
     else if (cell_read(text, FIELD_UINT, '.', &bits))
         vote->has_large = vote->has_unsigned = true;
     else
-        vote->too_large += !cell_fits_float(text);
+        vote->too_large += !cell_fits_float(text, '.');
 }
 
 void vote_add(struct vote *vote, struct slice text, bool is_integer)
 {
     enum cell_look look = cell_look(text);
-    enum cell_groups groups = cell_groups(text);
+    /* The shortest number with groups is 1,000. */
+    enum cell_groups groups =
+        look == CELL_TEXT || text.size > 4 ? cell_groups(text) : CELL_UNGROUPED;
 
     vote->groups |= 1U << groups;
     vote->lists += groups == CELL_LIST;
@@ -94,7 +96,7 @@ void vote_add(struct vote *vote, struct slice text, bool is_integer)
         vote->has_negative |= *text.data == '-';
         add_width(vote, text);
     }
-    if (cell_is_large(text))
+    if (look == CELL_WHOLE && cell_is_large(text, '.'))
         add_large(vote, text);
 }
 
