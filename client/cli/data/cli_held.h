@@ -20,6 +20,7 @@ struct cli_held_origin {
     uint64_t line;
     uint64_t number;    /* It grows from row to row. */
     bool any_bytes;     /* Its texts need not be UTF-8. */
+    bool continues;     /* It has the series of the row with the previous number. */
     bool is_exempt;     /* Its values may differ from the stored ones. */
     bool has_vague_nan; /* Its NaNs equal any stored NaN, and take over the bits of that. */
 };

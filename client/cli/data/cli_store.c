@@ -53,13 +53,15 @@ struct store_run {
     char target[CLI_DUMP_TARGET_SIZE];   /* The database of `m`, if a dump has chosen it. */
     uint64_t stored_rows, stored_points; /* Stored through the connections before `m`. */
     uint64_t rows, bad, lost, notes;
-    uint64_t dry_points;    /* The values that a dry run would store. */
-    uint64_t previewed;     /* The bytes that have been checked in advance. */
-    bool is_target_missing; /* The dump's destination has not been created, so `m` is another. */
-    bool is_empty;          /* The database of --db had no tables at the start. */
-    struct cli_guard guard; /* Its pass is that of the files. */
-    uint64_t bytes;         /* The size of the earlier files. */
+    uint64_t dry_points;       /* The values that a dry run would store. */
+    uint64_t previewed;        /* The bytes that have been checked in advance. */
+    bool is_target_missing;    /* The dump's destination has not been created, so `m` is another. */
+    struct bytes empty_scopes; /* Owned: the destinations that had no tables, as uint64_t. */
+    struct cli_guard guard;    /* Its pass is that of the files. */
+    uint64_t bytes;            /* The size of the earlier files. */
     uint64_t started_ns;
+    uint32_t series;     /* The library's number for the series of the last row that was stored. */
+    uint64_t series_row; /* The guard's number for that row. */
     struct intake_options read;
     struct intake_sink sink, survey_sink;
     struct intake *intake;   /* Owned: that of the present pass. */
@@ -201,23 +203,53 @@ static void on_bad_line(void *ctx, uint32_t number)
     }
 }
 
+/* Parse the next line. In a dump it mostly has the head of the previous one, whose table and tags
+ * are then kept. `head` is that of the previous line if it can be reused, and otherwise empty. */
+static enum err parse_line(struct store_run *run, struct slice *head, bool *ret_continues)
+{
+    struct line_parser *parser = &run->lines.parser;
+    struct line *line = run->lines.line;
+    struct slice table = line->table;
+    uint32_t tag_count = line->tag_count;
+    const char *start = parser->at;
+    enum err err;
+
+    if (head->size > 0 && (size_t)(parser->end - start) > head->size && start[head->size] == ' ' &&
+        memcmp(start, head->data, head->size) == 0)
+        parser->known = (struct slice){start, head->size};
+    err = line_parser_next(parser, line);
+    *ret_continues = err == ERR_OK && line->table.size == 0;
+    if (*ret_continues) {
+        line->table = table;
+        line->tag_count = tag_count;
+    } else {
+        *head = err == ERR_OK && line->head.data == start &&
+                        memchr(start, '\\', line->head.size) == NULL
+                    ? line->head
+                    : (struct slice){0};
+    }
+    return err;
+}
+
 /* As lines_write(), but through the intake. */
 static enum err import_lines(struct store_run *run, struct slice text, bool more, size_t *ret_used)
 {
     struct line_parser *parser = &run->lines.parser;
     struct line *line = run->lines.line;
     int64_t now_ns = clk_wall_ns();
+    struct intake_typed typed = {line, .any_bytes = run->encoding == ENCODING_BYTES};
+    struct slice head = {0};
     enum err err = ERR_OK;
 
     line_parser_feed(parser, text.data, text.size, parser->lines);
     parser->more = more;
     parser->encoding = run->encoding;
-    while (err == ERR_OK && (err = line_parser_next(parser, line)) != ERR_END) {
+    while (err == ERR_OK && (err = parse_line(run, &head, &typed.continues)) != ERR_END) {
         if (err == ERR_OK) {
             line->time_ns = line->has_time ? line->time_ns : now_ns;
             doubt_time(run, parser->number);
-            err = intake_take(run->intake, run->step, line, parser->number,
-                              run->encoding == ENCODING_BYTES);
+            typed.line = parser->number;
+            err = intake_take(run->intake, run->step, &typed);
         } else if (err != ERR_NO_MEMORY) {
             on_bad_line(run, parser->number);
             err = ERR_OK;
@@ -267,7 +299,9 @@ static enum err import_samples(struct store_run *run, struct slice text, bool mo
     while (err == ERR_OK &&
            (err = promtool_next(reader, &rest, more, run->lines.line)) != ERR_END) {
         if (err == ERR_OK) {
-            err = intake_take(run->intake, run->step, run->lines.line, reader->line, false);
+            err = intake_take(run->intake, run->step,
+                              &(struct intake_typed){run->lines.line, reader->line,
+                                                     .continues = reader->continues});
         } else if (err != ERR_CORRUPT) {
             name_bad(run, reader->line);
             err = ERR_OK;
@@ -314,12 +348,25 @@ static void expect_rows(void *ctx, struct slice table, int64_t first_ns, int64_t
     cli_guard_expect(&run->guard, table, (struct cli_vacancy_range){first_ns, last_ns});
 }
 
+/* A scope that is not listed for lack of memory is only guarded in vain. */
+static bool was_empty(const struct store_run *run, uint64_t scope)
+{
+    struct slice list = bytes_text(&run->empty_scopes);
+
+    for (struct reader scopes = reader_on(list.data, list.size); reader_left(&scopes) > 0;)
+        if (reader_u64(&scopes) == scope)
+            return true;
+    return false;
+}
+
 /* Send the rows that follow to a target. With `is_missing`, it has yet to be created. */
 static enum err aim(struct store_run *run, const char *target, uint64_t scope, bool is_missing)
 {
     enum err err = is_missing ? ERR_OK : switch_target(run, target);
-    bool is_unguarded = is_missing || run->read.replaces || (scope == 0 && run->is_empty);
+    bool is_unguarded = is_missing || run->read.replaces || was_empty(run, scope);
 
+    if (is_missing && !was_empty(run, scope))
+        bytes_put_u64(&run->empty_scopes, scope);
     run->is_target_missing = is_missing;
     run->guard.m = is_unguarded ? NULL : run->m;
     run->guard.scope = scope;
@@ -430,10 +477,17 @@ static enum err store_row(void *ctx, const struct line *row, const struct cli_he
     enum err err = ERR_OK;
 
     run->m->encoding = origin->any_bytes ? ENCODING_BYTES : ENCODING_UTF8;
-    if (run->options->dry_run)
+    if (run->options->dry_run) {
         run->dry_points += row->field_count;
-    else
-        err = lines_write_row(run->m, row, row->time_ns);
+        run->rows++;
+        return ERR_OK;
+    }
+    if (!origin->continues || run->series_row + 1 != origin->number)
+        err = names_series(run->m->names, row->table, row->tags, row->tag_count, &run->series);
+    if (err != ERR_OK)
+        return err;
+    run->series_row = origin->number;
+    err = client_write_fitted(run->m, run->series, row->time_ns, row->fields, row->field_count);
     run->rows += err == ERR_OK;
     return err;
 }
@@ -444,6 +498,7 @@ static enum err guard_row(void *ctx, const struct line *row, bool any_bytes)
     struct store_run *run = ctx;
     struct cli_held_origin origin = {.line = intake_line(run->intake),
                                      .any_bytes = any_bytes,
+                                     .continues = intake_continues(run->intake),
                                      .is_exempt =
                                          run->read.is_pipe && intake_is_repeat(run->intake),
                                      .has_vague_nan = run->is_promtool};
@@ -823,8 +878,9 @@ static int store_all(struct store_run *run, char **names, int count)
     run->started_ns = clk_now_ns();
     run->previewed = count > 1 ? 0 : PREVIEW_SIZE; /* A single file is checked in its turn. */
     run->guard.pass = run->options->is_import ? CLI_GUARD_SURVEY : CLI_GUARD_STORE;
-    run->is_empty = run->options->is_import && !run->read.replaces &&
-                    cli_columns_are_none(run->m, run->connect.timeout_ms);
+    if (run->options->is_import && !run->read.replaces &&
+        cli_columns_are_none(run->m, run->connect.timeout_ms))
+        bytes_put_u64(&run->empty_scopes, 0);
     while (code == CLI_OK && !is_last) {
         enum err err;
 
@@ -873,6 +929,7 @@ int cli_store(const struct cli_store_options *options, char **names, int count)
         intake_free(run->intake);
     intake_free(run->surveyed);
     cli_guard_fini(&run->guard);
+    bytes_fini(&run->empty_scopes);
     dump_reset(&run->dump);
     lines_fini(&run->lines);
     pthread_mutex_destroy(&run->mutex);

@@ -92,8 +92,7 @@ void cli_understood_print(FILE *out, const struct intake_summary *summary, uint3
         return;
     fprintf(out, "rows     %" PRIu64 " read, %" PRIu64 " replaced, %s%s\n", summary->rows,
             summary->replaced, plural(summary->duplicates, "duplicate").text,
-            summary->is_partial ? "; only recent rows and a sample of older ones were compared"
-                                : "");
+            summary->is_partial ? "; not all rows were compared with each other" : "");
 }
 
 /* ---- JSON ---------------------------------------------------------------------------------- */

@@ -242,7 +242,7 @@ enum err draft_begin(struct draft *draft, struct slice table, bool ours)
     draft->text_size = 0;
     bytes_clear(&draft->rest);
     draft->ours = ours;
-    draft->may_replace = false;
+    draft->may_replace = draft->continues = false;
     draft->any_bytes = draft->options->encoding == ENCODING_BYTES;
     draft->has_table_tags = false;
     err = known_reserve(&draft->known);
@@ -794,68 +794,6 @@ static enum err read_values(struct draft *draft)
 
 /* ---- Ending -------------------------------------------------------------------------------- */
 
-/* Say how the user can keep the row apart from the one in line `earlier` of the import. */
-static enum err explain_repeat(const struct draft *draft, uint64_t earlier)
-{
-    if (draft->options->tag_count > 0 && draft_check_names(draft) != ERR_OK)
-        return err_wrap(ERR_CANCELED, "the row would overwrite an earlier one");
-    if (earlier <= draft->lines_before && draft->may_replace)
-        return err_set(ERR_CANCELED,
-                       "the row has the same tags and timestamp as a row of an earlier file, and "
-                       "other values: import each file with its own --tag NAME=VALUE, or add "
-                       "--replace to keep the later row");
-    if (earlier <= draft->lines_before)
-        return err_set(ERR_CANCELED,
-                       "the row has the same tags and timestamp as a row of an earlier file, and "
-                       "other values: import each file with its own --tag NAME=VALUE, name tag "
-                       "columns with --tags, or add --tags '' to keep the later row");
-    if (draft->rivals.clock.text[0] != '\0')
-        return draft_rivals_check(draft);
-    return err_set(ERR_CANCELED,
-                   "the row has the same timestamp as line %" PRIu64
-                   " and would overwrite it: name the tag columns with --tags%s, or a finer time "
-                   "with --time; --tags '' keeps the later row",
-                   earlier - draft->lines_before,
-                   draft->time.is_local && draft->options->zone == NULL
-                       ? ", the zone of local times with --zone"
-                       : "");
-}
-
-/* A survey has not converted the value yet, but 5 and 5.0 must be equal for it too. */
-static uint64_t hash_value(const struct line_field *field, const struct draft_slot *slot)
-{
-    uint64_t bits;
-
-    if (slot->is_read ? field->type != FIELD_STRING
-                      : slot->form == DRAFT_TYPED && slot->own_type != FIELD_STRING)
-        return field->bits;
-    if (field->type == FIELD_FLOAT && cell_read(cell_trim(field->text), FIELD_FLOAT, '.', &bits))
-        return bits;
-    return key_hash(field->text.data, field->text.size);
-}
-
-static enum err check_repeat(struct draft *draft, struct repeats_result *ret_result)
-{
-    const struct line *row = &draft->row;
-    enum err err;
-
-    *ret_result = (struct repeats_result){0};
-    if (!row->has_time)
-        return ERR_OK;
-    for (uint32_t i = 0; i < row->field_count; i++) {
-        draft->hashes[i].column = known_number(&draft->known, draft->slots[i].column);
-        draft->hashes[i].hash = hash_value(&row->fields[i], &draft->slots[i]);
-    }
-    err = repeats_add(draft->surveying ? &draft->surveyed : &draft->repeats, row, draft->hashes,
-                      draft->lines_before + draft->line, ret_result);
-    draft->is_repeat = ret_result->changed + ret_result->same == row->field_count;
-    if (err != ERR_OK || ret_result->changed == 0 || draft->options->keeps_last)
-        return err;
-    if (draft->may_replace && (draft->options->replaces || ret_result->line > draft->lines_before))
-        return ERR_OK;
-    return explain_repeat(draft, ret_result->line);
-}
-
 static void count_row(struct draft *draft, struct repeats_result repeat)
 {
     struct intake_summary *summary = &draft->summary;
@@ -882,7 +820,7 @@ static enum err store(struct draft *draft)
 
     if (err != ERR_OK || draft->row.field_count == 0)
         return err;
-    err = check_repeat(draft, &repeat);
+    err = draft_repeat_check(draft, &repeat);
     if (err == ERR_OK)
         err = draft->sink->row(draft->sink->ctx, &draft->row, draft->any_bytes);
     if (err == ERR_OK)
@@ -896,12 +834,11 @@ static enum err end_piece(struct draft *draft)
     enum err err = ERR_OK;
 
     if (draft->row.field_count > 0)
-        repeats_begin(draft->surveying ? &draft->surveyed : &draft->repeats, &draft->row,
-                      known_number(&draft->known, draft->slots[0].column));
+        draft_repeat_begin(draft);
     if (draft->row.field_count > 0 && !draft->surveying)
         err = store(draft);
     else if (draft->row.field_count > 0 && !draft->options->keeps_last)
-        err = check_repeat(draft, &repeat);
+        err = draft_repeat_check(draft, &repeat);
     draft->row.field_count = 0;
     draft->piece++;
     draft->text_size = 0;
@@ -960,19 +897,28 @@ static enum err add_typed(struct draft *draft, const struct line_field *field)
     return ERR_OK;
 }
 
-enum err draft_typed_row(struct draft *draft, const struct line *row, bool any_bytes)
+enum err draft_typed_row(struct draft *draft, const struct intake_typed *typed)
 {
-    enum err err = draft_begin(draft, row->table, false);
+    const struct line *row = typed->row;
+    uint64_t rows = draft->summary.rows;
+    enum err err = ERR_OK;
 
+    draft->continues = typed->continues && draft->can_continue;
+    if (!draft->continues) {
+        err = draft_begin(draft, row->table, false);
+        for (uint32_t i = 0; i < row->tag_count && err == ERR_OK && !draft->only_counts; i++)
+            err = draft_tag(draft, row->tags[i].name, row->tags[i].value);
+    }
     draft->may_replace = true;
-    draft->any_bytes = any_bytes;
+    draft->any_bytes = typed->any_bytes;
     draft->row.has_time = row->has_time;
     draft->row.time_ns = row->time_ns;
     if (row->has_time)
         draft_expect(draft, row->time_ns, row->time_ns);
-    for (uint32_t i = 0; i < row->tag_count && err == ERR_OK && !draft->only_counts; i++)
-        err = draft_tag(draft, row->tags[i].name, row->tags[i].value);
     for (uint32_t i = 0; i < row->field_count && err == ERR_OK; i++)
         err = add_typed(draft, &row->fields[i]);
-    return err != ERR_OK || draft->only_counts ? err : end_piece(draft);
+    if (err == ERR_OK)
+        err = end_piece(draft);
+    draft->can_continue = err == ERR_OK && (draft->surveying || draft->summary.rows > rows);
+    return err;
 }

@@ -174,6 +174,8 @@ struct draft {
     /* The state of the row. */
     bool ours;           /* It has the form of our exports. */
     bool may_replace;    /* By its format, it replaces an earlier row of its file. */
+    bool continues;      /* It is typed, and has kept the table and the tags of the previous row. */
+    bool can_continue;   /* It is typed, and has met no error. */
     bool is_repeat;      /* Each of its values has met one of an earlier row. */
     bool any_bytes;      /* Its texts need not be UTF-8. */
     bool has_table_tags; /* The tags of its table have been fetched. */
@@ -254,6 +256,12 @@ MUST_CHECK enum err draft_rivals_check(const struct draft *draft);
 /** After the survey, record for the summary which times are stored as fields. */
 void draft_rivals_report(struct draft *draft);
 
+/** For draft_end(): prepare draft_repeat_check() for a row, before its values are converted. */
+void draft_repeat_begin(struct draft *draft);
+/** Remember the values of that row. Returns ERR_CANCELED if
+ * one would replace an earlier value, and must not. */
+MUST_CHECK enum err draft_repeat_check(struct draft *draft, struct repeats_result *ret_result);
+
 bool draft_has_tag(const struct draft *draft, struct slice name);
 /** Add a tag, unless the value is empty. */
 MUST_CHECK enum err draft_tag(struct draft *draft, struct slice name, struct slice value);
@@ -268,6 +276,6 @@ MUST_CHECK enum err draft_end(struct draft *draft);
 
 /** Do all steps for a row whose format states its types. A value that does not fit its field spills
  * as any other. If the row has a field twice, the later one counts. */
-MUST_CHECK enum err draft_typed_row(struct draft *draft, const struct line *row, bool any_bytes);
+MUST_CHECK enum err draft_typed_row(struct draft *draft, const struct intake_typed *typed);
 
 #endif

@@ -459,17 +459,16 @@ enum err intake_feed(struct intake *intake, struct slice text, bool more, size_t
                : draft_check_names(&intake->draft);
 }
 
-enum err intake_take(struct intake *intake, enum intake_step step, const struct line *row,
-                     uint64_t line, bool any_bytes)
+enum err intake_take(struct intake *intake, enum intake_step step, const struct intake_typed *typed)
 {
     struct draft *draft = &intake->draft;
     enum err err;
 
-    draft->line = line;
+    draft->line = typed->line;
     draft->surveying = step != INTAKE_STORE;
     draft->only_counts = step == INTAKE_COUNT;
-    err = draft_blame(draft, draft_typed_row(draft, row, any_bytes));
-    return err == ERR_OK ? ERR_OK : err_wrap(err, "line %" PRIu64, line);
+    err = draft_blame(draft, draft_typed_row(draft, typed));
+    return err == ERR_OK ? ERR_OK : err_wrap(err, "line %" PRIu64, typed->line);
 }
 
 void intake_set_scope(struct intake *intake, uint64_t scope)
@@ -485,4 +484,9 @@ uint64_t intake_line(const struct intake *intake)
 bool intake_is_repeat(const struct intake *intake)
 {
     return intake->draft.is_repeat;
+}
+
+bool intake_continues(const struct intake *intake)
+{
+    return intake->draft.continues;
 }

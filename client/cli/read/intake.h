@@ -153,10 +153,19 @@ enum intake_step {
     INTAKE_STORE,
 };
 
-/** Take a typed row. If it has no time, its time_ns is only for the summary. The errors are
- * ERR_CANCELED, ERR_NO_MEMORY and those of the sink, and end the text. */
+struct intake_typed {
+    const struct line *row; /* If it has no time, its time_ns is only for the summary. */
+    uint64_t line;
+    bool any_bytes;
+    /* The previous call had the same step, table and tags, whose texts are still in place. A dump
+     * has long runs of such rows. */
+    bool continues;
+};
+
+/** Take a typed row. The errors are ERR_CANCELED, ERR_NO_MEMORY and those of the sink, and end the
+ * text. */
 MUST_CHECK enum err intake_take(struct intake *intake, enum intake_step step,
-                                const struct line *row, uint64_t line, bool any_bytes);
+                                const struct intake_typed *typed);
 /** The rows that follow have the destination with this number, which is 0 at first. Rows of
  * different destinations share neither types nor series. */
 void intake_set_scope(struct intake *intake, uint64_t scope);
@@ -164,5 +173,7 @@ void intake_set_scope(struct intake *intake, uint64_t scope);
 /** For the sink: the line of the row, and whether earlier rows had a value in each of its places. */
 uint64_t intake_line(const struct intake *intake);
 bool intake_is_repeat(const struct intake *intake);
+/** For the sink: whether it has taken a row of the same series in its previous call. */
+bool intake_continues(const struct intake *intake);
 
 #endif

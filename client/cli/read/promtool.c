@@ -43,8 +43,12 @@ static enum err read_time(const struct promtool *reader, int64_t *ret_ns)
 
 static enum err read_sample(struct promtool *reader, struct slice line, int64_t *ret_time_ns)
 {
-    enum err err = scrape_text_read_dumped(&reader->parser, line, &reader->sample);
+    struct slice head = reader->sample.head;
+    enum err err;
 
+    reader->continues = reader->has_head && line.size > head.size && line.data[head.size] == ' ' &&
+                        memcmp(line.data, head.data, head.size) == 0;
+    err = scrape_text_read_dumped(&reader->parser, line, reader->continues, &reader->sample);
     if (err != ERR_OK)
         return err;
     if (reader->sample.is_too_large)
@@ -64,7 +68,7 @@ bool promtool_detect(struct promtool *reader, struct slice text)
 
     while (err == ERR_END && text.size > 0) {
         (void)take_line(&text, &line);
-        err = scrape_text_read_dumped(&reader->parser, line, &reader->sample);
+        err = scrape_text_read_dumped(&reader->parser, line, false, &reader->sample);
     }
     return err == ERR_OK &&
            (sample->is_histogram ||
@@ -116,10 +120,11 @@ static enum err read_row(struct promtool *reader, struct slice line, struct slic
 
     if (err != ERR_OK)
         return err;
-    head_hash = hash_head(sample);
+    head_hash = reader->continues ? reader->head_hash : hash_head(sample);
     if (isnan(float_from_bits(bits)) && head_hash == reader->head_hash) {
         if (!take_line(&rest, &next_line) && more && next_line.size <= LINE_SIZE_MAX)
             return ERR_BUSY;
+        reader->has_head = false;
         bits = is_marker(reader, row->time_ns, next_line) ? MARKER_BITS : bits;
         err = read_sample(reader, line, &row->time_ns);
     }
@@ -128,18 +133,20 @@ static enum err read_row(struct promtool *reader, struct slice line, struct slic
     reader->bits = bits;
     if (row->time_ns > reader->newest_ns)
         reader->newest_ns = row->time_ns;
-    row->table = sample->name;
-    row->tag_count = sample->label_count;
-    memcpy(row->tags, sample->labels, sample->label_count * sizeof *row->tags);
     row->has_time = true;
     row->field_count = 1;
     row->fields[0] = (struct line_field){.name = {"value", 5}, .type = FIELD_FLOAT, .bits = bits};
-    return err == ERR_OK && memchr(line.data, '\\', line.size) != NULL
+    if (err != ERR_OK || reader->continues)
+        return err;
+    row->table = sample->name;
+    row->tag_count = sample->label_count;
+    memcpy(row->tags, sample->labels, sample->label_count * sizeof *row->tags);
+    return memchr(line.data, '\\', line.size) != NULL
                ? check_text(row)
                : line_text_check_head(row->table, row->tags, row->tag_count);
 }
 
-enum err promtool_next(struct promtool *reader, struct slice *text, bool more, struct line *row)
+static enum err next_row(struct promtool *reader, struct slice *text, bool more, struct line *row)
 {
     enum err err = ERR_END;
 
@@ -160,5 +167,13 @@ enum err promtool_next(struct promtool *reader, struct slice *text, bool more, s
         *text = rest;
         reader->line++;
     }
+    return err;
+}
+
+enum err promtool_next(struct promtool *reader, struct slice *text, bool more, struct line *row)
+{
+    enum err err = next_row(reader, text, more, row);
+
+    reader->has_head = err == ERR_OK;
     return err;
 }

@@ -25,6 +25,8 @@
 struct promtool {
     int64_t unit_ns; /* Set by the caller: the unit of the timestamps, or 0 for that of the text. */
     uint64_t line;   /* The number of the last line, from 1. */
+    /* The last row has the table and the tags of the one before, in the same memory. */
+    bool continues;
 
     /* The previous sample. */
     uint64_t head_hash;
@@ -32,6 +34,7 @@ struct promtool {
     uint64_t bits;
 
     int64_t newest_ns; /* The latest timestamp so far. */
+    bool has_head;     /* `sample` is valid, and its line is in this piece of the text. */
     struct scrape_text parser;
     struct scrape_sample sample;
 };
@@ -41,7 +44,7 @@ bool promtool_detect(struct promtool *reader, struct slice text);
 
 /**
  * Take the next sample off the text. If `more` is set, the text continues, and its next piece
- * starts with what is left of `text` after ERR_END.
+ * starts with what is left of `text` after ERR_END. Until then, pass the same `row` unchanged.
  *
  * Errors  ERR_END: there is no further sample yet. ERR_INVALID and ERR_LIMIT reject one line.
  *         ERR_CORRUPT: a line has over LINE_SIZE_MAX bytes, which ends the text.

@@ -141,7 +141,13 @@ static uint64_t key_of(const struct repeats *repeats, uint64_t group)
 
 void repeats_begin(struct repeats *repeats, const struct line *row, uint64_t column)
 {
-    repeats->row_hash = mix(repeats_series_hash(row, (struct slice){0}), (uint64_t)row->time_ns);
+    repeats->series_hash = repeats_series_hash(row, (struct slice){0});
+    repeats_continue(repeats, row, column);
+}
+
+void repeats_continue(struct repeats *repeats, const struct line *row, uint64_t column)
+{
+    repeats->row_hash = mix(repeats->series_hash, (uint64_t)row->time_ns);
     if (repeats->entries != NULL) {
         size_t at = (size_t)(key_of(repeats, column / GROUP) >> (64 - repeats->bits));
 

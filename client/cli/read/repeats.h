@@ -27,6 +27,7 @@ struct repeats {
     uint64_t added;                 /* Entries so far, including the forgotten ones. */
     int64_t min_ns, max_ns;         /* The range of all timestamps. */
     int64_t gap_min_ns, gap_max_ns; /* That range when entries were last forgotten. */
+    uint64_t series_hash;           /* Of the row that has begun. */
     uint64_t row_hash;              /* Of the series and the timestamp of the row that has begun. */
     bool has_forgotten;
     bool is_partial; /* A row has come whose predecessor may have been forgotten. */
@@ -52,6 +53,8 @@ uint64_t repeats_series_hash(const struct line *row, struct slice extra);
 /** Begin a row, whose first field has this column. The table is too large for the cache, so the
  * caller should convert the values before it adds them. */
 void repeats_begin(struct repeats *repeats, const struct line *row, uint64_t column);
+/** The same for a row of the series that has begun last. */
+void repeats_continue(struct repeats *repeats, const struct line *row, uint64_t column);
 
 /** Remember that row, with one of `values` for each of its fields. `line` never decreases.
  * Errors: ERR_NO_MEMORY. */

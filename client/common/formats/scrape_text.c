@@ -328,7 +328,7 @@ enum err scrape_text_next(struct scrape_text *text, struct scrape_sample *sample
     return ERR_END;
 }
 
-enum err scrape_text_read_dumped(struct scrape_text *text, struct slice line,
+enum err scrape_text_read_dumped(struct scrape_text *text, struct slice line, bool continues,
                                  struct scrape_sample *sample)
 {
     const char *expected;
@@ -339,7 +339,8 @@ enum err scrape_text_read_dumped(struct scrape_text *text, struct slice line,
     text->is_dump = true;
     if (peek(text) == '#' || peek(text) == '\n')
         return ERR_END;
-    expected = read_sample(text, sample);
+    text->at = continues ? line.data + sample->head.size : text->at;
+    expected = continues ? read_value(text, sample) : read_sample(text, sample);
     return expected == NULL ? ERR_OK
                             : err_set(ERR_INVALID, "expected %s: %s", expected, quote(line).text);
 }

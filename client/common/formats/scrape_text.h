@@ -56,8 +56,11 @@ void scrape_text_init(struct scrape_text *text, struct slice body);
 MUST_CHECK enum err scrape_text_next(struct scrape_text *text, struct scrape_sample *sample);
 
 /** Read one line of the dialect, without its line end. This needs no scrape_text_init(). ERR_END:
- * it is blank or a comment; ERR_INVALID. */
+ * it is blank or a comment; ERR_INVALID.
+ *
+ * continues  The previous call has succeeded, its line is still in place, and this one begins with
+ *            the same `head` and a blank. The name and the labels are then kept. */
 MUST_CHECK enum err scrape_text_read_dumped(struct scrape_text *text, struct slice line,
-                                            struct scrape_sample *sample);
+                                            bool continues, struct scrape_sample *sample);
 
 #endif

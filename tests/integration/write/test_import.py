@@ -421,6 +421,22 @@ def test_a_wide_table_comes_back(site, wide, tmp_path, form):
     assert len(wide) == 5580 and points(site, f"wide-{form}") == wide
 
 
+def test_each_part_of_a_wide_row_is_compared(site, wide):
+    text = ok(site, "export", "--db", "wide", "--table", "wider").stdout
+    ok(site, "import", "--db", "wide", data=text)
+    result = site.run("import", "--db", "wide", data=text.replace("s1=1,", "s1=0,").replace("s999=999", "s999=0"))
+    assert result.returncode == 2 and "at least 2 stored values" in result.stderr, result.stderr
+
+
+def test_lines_with_one_head_keep_their_series_around_a_bad_line(site):
+    result = site.run("import", "--db", "heads", data="".join(f"{line} {at}\n" for at, line in enumerate([
+        "t,a=1 v=0", "t,a=1 v=1", "t,a=2,b=2 v=x", "t,a=1 v=3", "t,a=1 v=x", "t,a=1 v=5", "t,a=12 v=6", r"t,a=\ 1 v=7",
+        r't,a=\ 1 w="\""', "t v=9"])))
+    assert result.returncode == 1 and stored(site, "heads") == [
+        "t v=9 9", "t,a=1 v=0 0", "t,a=1 v=1 1", "t,a=1 v=3 3", "t,a=1 v=5 5", "t,a=12 v=6 6", r"t,a=\ 1 v=7 7",
+        r't,a=\ 1 w="\"" 8']
+
+
 def dump(*contexts, ddl=None):
     """A file as influx_inspect export writes it. Each context has one row, whose value is its position."""
     if ddl is None:
