@@ -271,8 +271,8 @@ enum err draft_tag(struct draft *draft, struct slice name, struct slice value)
     return err == ERR_OK ? add_tag(draft, name, value) : err;
 }
 
-/* Count a trimmed value for the type of its column, unless a survey has done so. A string field goes on
- * counting, which tells whether a later number is a reading or one of its texts. */
+/* Count a trimmed value for the type of its column, unless a survey has done so. A string field
+ * goes on counting, which tells whether a later number is a reading or one of its texts. */
 static void count_value(const struct draft *draft, struct known_column *column,
                         struct draft_value value)
 {

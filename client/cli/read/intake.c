@@ -366,6 +366,21 @@ static void recall_findings(struct intake *intake)
     }
 }
 
+/* Add the names that the survey of all files has met. Returns false if it has not read this one. */
+static bool recall_names(struct intake *intake)
+{
+    const struct intake_options *options = intake->draft.options;
+    struct draft_names *names = &intake->draft.names;
+
+    if (intake->surveyed == NULL || options->path == NULL || options->is_pipe)
+        return false;
+    for (size_t i = 0; i < INTAKE_NAMES_MAX; i++) {
+        names->tags[i] |= intake->surveyed->draft.names.tags[i];
+        names->omitted[i] |= intake->surveyed->draft.names.omitted[i];
+    }
+    return true;
+}
+
 /* Returns ERR_END if the text has no row yet, and will be passed again when it has grown. */
 static enum err survey(struct intake *intake, struct slice text, bool more, size_t *ret_used)
 {
@@ -390,9 +405,9 @@ static enum err survey(struct intake *intake, struct slice text, bool more, size
         err = draft_time_check(&intake->draft);
     if (err == ERR_OK && !(more && intake->is_first_pass))
         err = draft_check_lists(&intake->draft);
-    if (err != ERR_OK || more || intake->has_unread || intake->draft.options->has_more_texts)
+    if (err != ERR_OK || intake->has_unread || intake->draft.options->has_more_texts)
         return err;
-    return draft_check_names(&intake->draft);
+    return more && !recall_names(intake) ? ERR_OK : draft_check_names(&intake->draft);
 }
 
 /* Say what the survey has left in doubt. */

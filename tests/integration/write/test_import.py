@@ -383,6 +383,16 @@ def test_a_tag_has_to_occur_in_one_of_the_files(site, tmp_path):
     assert sorted(row.rsplit(" ", 1)[0] for row in stored(site, "paths")) == ["t v=1", "t,dev_id=a v=2"]
 
 
+def test_a_long_file_stores_nothing_without_its_tag(site, tmp_path):
+    path = tmp_path / "long.jsonl"
+    path.write_text("".join(json.dumps({"time": 1769817600 + at, "s": "x" * 1000}) + "\n" for at in range(4500))
+                    + '{"time":1769817600,"host":"a","s":"y"}\n')
+    load = "import", "--table", "long", "--dry-run", path, "--tags"
+    result = site.run(*load, "hots")
+    assert result.returncode == 2 and "0 rows (0 points)" in result.stdout, result.stderr
+    assert ok(site, *load, "host").stderr == ""
+
+
 def test_the_summary_has_other_times_and_skipped_lines(site):
     said = json.loads(ok(site, "import", "--table", "t", "--dry-run", "--json",
                          data="time,sent\n2026-01-31,2026-02-01\n# one\n# two\n").stdout)["understood"]
