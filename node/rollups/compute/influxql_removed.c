@@ -185,8 +185,8 @@ static struct slice describe_range(const struct influxql_where *where, char *tex
 /* `one` is NULL for the row that says that nothing is removed. */
 static void show_table(struct influxql_removed *removed, const struct influxql_removed_table *one)
 {
-    static const char *const columns[] = {"policy", "table", "rows", "oldest",
-                                          "newest", "range", NULL};
+    static const char *const columns[] = {"policy", "table_name", "rows", "oldest",
+                                          "newest", "range",      NULL};
     struct influxql_response *response = removed->with->response;
     struct influxql_cell cells[6] = {{0}};
     struct influxql_removed_name policy;

@@ -5,8 +5,8 @@
  * they are taken. That reads the timestamps of all those rows, with one request for each table.
  * DELETE FIELD counts the rows that have its field. EXPLAIN returns the series "removed":
  *
- *     policy      table  rows  oldest                newest                range
- *     plant/year  temp   1440  2026-03-01T00:00:00Z  2026-03-30T23:00:00Z  all times
+ *     policy      table_name  rows  oldest                newest                range
+ *     plant/year  temp        1440  2026-03-01T00:00:00Z  2026-03-30T23:00:00Z  all times
  *
  * It has six columns and ends with a text, because the CLI of release 0.14.0 takes each six cells
  * of the response for a finding, and prints the last one.
