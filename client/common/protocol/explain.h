@@ -1,5 +1,5 @@
 /*
- * explain.h - how a client asks only for the readers that a statement affects.
+ * explain.h - how a client requests only the readers that a statement affects.
  *
  * EXPLAIN also counts the rows that the statement removes, which takes as long as reading them. A
  * text that begins with these words skips that. The hint is a comment, so that a node of any
