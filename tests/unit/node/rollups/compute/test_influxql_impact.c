@@ -292,6 +292,34 @@ Test(influxql_impact, rows_that_cannot_be_counted_are_not_shown_as_none)
     cr_assert_eq(count_of("t"), 3);
 }
 
+static enum err fail_second_delete(void *ctx, struct job_env *env, enum job_next request)
+{
+    static unsigned deletes;
+
+    (void)ctx;
+    return request == JOB_COMMAND && env->command.frame == 0 && ++deletes == 2
+               ? err_set(ERR_TIMEOUT, "too slow")
+               : ERR_OK;
+}
+
+Test(influxql_impact, a_delete_that_fails_between_a_rollup_and_its_source_can_be_repeated)
+{
+    query_rig_write(rig, "raw", slice_from_text("a,id=1 v=1i 1"));
+    (void)run("CREATE CONTINUOUS QUERY q ON raw BEGIN SELECT sum(v) INTO sums FROM a "
+              "GROUP BY time(1m), * END");
+    run_round("raw");
+    /* A tombstone has at most 256 tables, so these part the rollup from its source. */
+    for (unsigned i = 0; i < 300; i++) {
+        char line[32];
+
+        (void)snprintf(line, sizeof line, "m%03u,id=1 v=1i 1", i);
+        query_rig_write(rig, "raw", slice_from_text(line));
+    }
+    expect(run_with("DELETE WHERE time >= 0s", fail_second_delete), "too slow", true);
+    expect(run("DELETE WHERE time >= 0s"), "error", false);
+    cr_assert_eq(count_of("a") + count_of("sums") + count_of("m299"), 0);
+}
+
 static enum err fail_to_count(void *ctx, struct job_env *env, enum job_next request)
 {
     (void)ctx;
