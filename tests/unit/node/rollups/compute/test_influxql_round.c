@@ -797,7 +797,7 @@ Test(influxql_round, what_cannot_stay_correct_is_refused_with_advice)
          "divide its own"},
         {"SELECT sum(v) INTO u FROM t, long..t GROUP BY time(1m)", "one retention policy"},
         {"SELECT sum(v) INTO u FROM t GROUP BY time(2d)", "wider than the retention"},
-        {"SELECT sum(v) INTO none.u FROM t GROUP BY time(1m)", "policy not found: raw.none"},
+        {"SELECT sum(v) INTO none.u FROM t GROUP BY time(1m)", "policy not found: none"},
         {"SELECT sum(v) INTO u FROM t GROUP BY time(1m) tz('No/Where')", "time zone"},
         {"SELECT sum(v) INTO u FROM t WHERE a = $a GROUP BY time(1m)", "missing parameter"},
         {"SELECT sum(v) INTO t_1m FROM /^t/ GROUP BY time(1m)", "its own results"},
