@@ -518,7 +518,7 @@ static struct source *find_next_row(const struct metric_reader *reader)
 }
 
 /* Check a sample whose source is not that of the last one. One field that follows another is an
- * agent that has changed its output, but two that disagree at the same time are different things. */
+ * agent that has changed its output, but two that disagree at one time are different things. */
 static enum err check_change(const struct metric_reader *reader, const struct metric_sample *sample)
 {
     const struct metric_entry *before = reader->sampled->entry, *now = reader->current->entry;

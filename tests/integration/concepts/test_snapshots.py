@@ -112,8 +112,8 @@ def test_promql_operands_agree(site):
 
 
 @pytest.mark.parametrize("path, parameters, expected", [
-    ("/query", {"q": "SELECT sum(v), count(v) FROM m"}, ",7,1]"),
-    ("/query", {"q": "SELECT sum(v), count(v) INTO total FROM m; SELECT sum, count FROM total"}, ",7,1]"),
+    ("/query", {"q": "SELECT sum(v), count(v) FROM m"}, ",7.0,1]"),
+    ("/query", {"q": "SELECT sum(v), count(v) INTO total FROM m; SELECT sum, count FROM total"}, ",7.0,1]"),
     ("/api/v1/query", {"query": "m_v * m_v", "time": 1}, '"49"'),
 ], ids=["influxql", "into", "promql"])
 def test_a_statement_restarts_if_its_snapshot_is_lost(make_cluster, path, parameters, expected):
