@@ -212,7 +212,8 @@ MILLRACE_API void millrace_counts(const struct millrace *m, struct millrace_coun
 /* ---- Asking -------------------------------------------------------------------------------- */
 
 /** A condition on a tag. A series without it has the value "". Patterns, in the syntax of RE2 or
- * PCRE2, match the whole value. */
+ * PCRE2, match the whole value. A field, or a negation of a tag that none of the table's series
+ * has, fails with MILLRACE_INVALID. */
 struct millrace_condition {
     const char *tag;
     const char *op; /* "=", "!=", "=~", "!~"; NULL: "=" */
@@ -351,6 +352,8 @@ MILLRACE_API enum millrace_code millrace_scrub(struct millrace *m, char **ret_js
  * that begin afterwards; their space on the disk is free later.
  *
  * Errors  of the first shard that failed; others may have done it, and doing it again is safe.
+ *         MILLRACE_INVALID: a condition names a field, or would hold only because no series has
+ *         its tag; or a time looks like seconds, ms or us, and the table has rows after 1990.
  *         MILLRACE_LIMIT: too many deletes hide rows that are still on the disk
  */
 MILLRACE_API enum millrace_code millrace_delete(struct millrace *m, const char *table,

@@ -9,6 +9,7 @@
 #include "client/lib/client.h"
 #include "client/lib/query_first.h"
 #include "storage/base/clk.h"
+#include "storage/text/epoch.h"
 
 #define MS_NS UINT64_C(1000000)
 
@@ -288,6 +289,35 @@ enum millrace_code millrace_query(struct millrace *m, const struct millrace_quer
 
 /* ---- Page by page -------------------------------------------------------------------------- */
 
+enum err query_check(struct millrace *m, const struct millrace_query *from)
+{
+    struct query_requester requester = {.m = m,
+                                        .timeout_ms = from->timeout_ms,
+                                        .again_ms =
+                                            from->again_ms ? from->again_ms : PAGE_AGAIN_MS};
+    struct millrace_query probe = {.table = from->table,
+                                   .where = from->where,
+                                   .where_count = from->where_count,
+                                   .from_ns = from->from_ns,
+                                   .to_ns = from->to_ns,
+                                   .about = from->table != NULL ? "series" : "tables",
+                                   .limit = 1,
+                                   .consistency = from->consistency};
+    struct millrace_result result = {0};
+    struct query *query = NULL;
+    enum err err;
+
+    if (from->where_count == 0 && epoch_likely_unit(from->from_ns) <= 1 &&
+        epoch_likely_unit(from->to_ns) <= 1)
+        return ERR_OK;
+    err = query_make(m, &probe, &query);
+    if (err == ERR_OK)
+        err = query_fetch(&requester, query, &result);
+    result_fini(&result);
+    free(query);
+    return err;
+}
+
 /* Set the query to the shard's next page. False: there is none. */
 static bool turn_page(struct query *query, int64_t from_ns, struct query_place next)
 {
@@ -421,5 +451,9 @@ enum millrace_code query_scan(struct millrace *m, struct continuity *continuity,
 enum millrace_code millrace_scan(struct millrace *m, const struct millrace_query *from,
                                  millrace_part_cb on_part, void *ctx)
 {
+    enum err err = query_check(m, from);
+
+    if (err != ERR_OK)
+        return client_fail(m, err);
     return query_scan(m, &(struct continuity){.allows_rollback = true}, from, on_part, ctx);
 }

@@ -36,6 +36,10 @@ MUST_CHECK enum err query_make_in(const char *name, const struct millrace_query 
 MUST_CHECK enum err query_fetch(struct query_requester *requester, const struct query *query,
                                 struct millrace_result *result);
 
+/** Have the node check the names and times of a selection that will be read in pages, which it does
+ * not check. Without a table, the selection is of all tables. ERR_INVALID if it is refused. */
+MUST_CHECK enum err query_check(struct millrace *m, const struct millrace_query *from);
+
 /** Read one page, with a timeout of its own. Once the whole page has arrived, its batches are
  * passed to on_part on this thread. Returns ERR_CANCELED if on_part returns anything but 0. */
 MUST_CHECK enum err query_page(const struct query_requester *requester, const struct query *query,

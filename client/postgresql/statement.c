@@ -120,9 +120,9 @@ static List *list_bounds(const struct request *request)
     List *terms = NIL;
 
     if (request->range.from_ns != PG_INT64_MIN || request->bin_us != 0)
-        terms = lappend(terms, psprintf("time >= " INT64_FORMAT, request->range.from_ns));
+        terms = lappend(terms, psprintf("time >= %s", strings_time(request->range.from_ns)));
     if (request->range.to_ns != PG_INT64_MAX || request->bin_us != 0)
-        terms = lappend(terms, psprintf("time < " INT64_FORMAT, request->range.to_ns));
+        terms = lappend(terms, psprintf("time < %s", strings_time(request->range.to_ns)));
     return terms;
 }
 

@@ -73,6 +73,14 @@ char *strings_quote_name(const char *name)
     return quote(name, '"');
 }
 
+/* Without its unit, a time in 1970 might be refused as a number of seconds. */
+char *strings_time(int64 time_ns)
+{
+    const int64 year_ns = INT64CONST(31536000000000000);
+
+    return psprintf(INT64_FORMAT "%s", time_ns, time_ns > 0 && time_ns < year_ns ? "ns" : "");
+}
+
 char *strings_quote_text(const char *string)
 {
     return quote(string, '\'');

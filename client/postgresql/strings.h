@@ -27,6 +27,9 @@ char *strings_quote_name(const char *name);
 /** Quote a string for InfluxQL. */
 char *strings_quote_text(const char *string);
 
+/** Write a timestamp for InfluxQL. */
+char *strings_time(int64 time_ns);
+
 /** Return a statement as valid text of the database: a byte of Latin-1 becomes \xNN. */
 char *strings_printable(const char *statement);
 

@@ -386,7 +386,7 @@ static enum cli_impact tell_impact(struct millrace *m, const struct millrace_dat
         cli_impact_quote(&text, '"', owner);
         bytes_put_text(&text, ".");
         cli_impact_quote(&text, '"', policy);
-        (void)snprintf(end, sizeof end, "./.*/ WHERE time < %" PRId64, cutoff_ns);
+        (void)snprintf(end, sizeof end, "./.*/ WHERE time < %" PRId64 "ns", cutoff_ns);
     }
     bytes_put_text(&text, drops ? "" : end);
     return cli_impact_tell("db", m, &text);

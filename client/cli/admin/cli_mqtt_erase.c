@@ -315,7 +315,7 @@ static enum err delete_run(const struct cli_mqtt_erase *erase, struct millrace *
     cli_impact_quote(&text, '"', slice_from_text(m->database));
     bytes_put_text(&text, "..");
     cli_impact_quote(&text, '"', slice_from_text(erase->table));
-    (void)snprintf(times, sizeof times, " WHERE time >= %" PRId64 " AND time <= %" PRId64,
+    (void)snprintf(times, sizeof times, " WHERE time >= %" PRId64 "ns AND time <= %" PRId64 "ns",
                    run->first_ns, run->last_ns);
     bytes_put_text(&text, times);
     if (erase->selector.size > 0)

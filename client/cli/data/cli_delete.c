@@ -3,7 +3,6 @@
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
-#include <unistd.h>
 
 #include "client/cli/common/cli_select.h"
 #include "client/cli/data/cli_data.h"
@@ -56,7 +55,8 @@ static void put_time(struct bytes *out, const char *op, int64_t time_ns)
 {
     char text[64];
 
-    (void)snprintf(text, sizeof text, "time %s %" PRId64, op, time_ns);
+    (void)snprintf(text, sizeof text, "time %s %" PRId64 "%s", op, time_ns,
+                   time_ns > INT64_MIN ? "ns" : "");
     bytes_put_text(out, text);
 }
 
@@ -310,8 +310,8 @@ static void tell(struct millrace *m, const struct cli_select *rows,
     for (size_t i = 0; i < query.where_count; i++)
         fprintf(stderr, ", %s%s%s", rows->where[i].tag, rows->where[i].op, rows->where[i].value);
     fprintf(stderr, ", from %s to %s\n", from, to);
-    /* A script does not wait a second time for a site that could not count. */
-    if (cli_loss_tell_filtered("delete", m, &query, filter) || isatty(STDERR_FILENO))
+    /* A site that has refused the conditions, or could not count, gets no further request. */
+    if (cli_loss_tell_filtered("delete", m, &query, filter))
         cli_typo_note("delete", m, &query, NULL, false);
 }
 

@@ -17,6 +17,7 @@
 #include "client/cli/data/cli_typo.h"
 #include "client/cli/output/cli_file.h"
 #include "client/cli/output/cli_rows.h"
+#include "client/lib/client.h"
 #include "client/lib/query.h"
 #include "client/millrace.h"
 #include "storage/base/bytes.h"
@@ -296,9 +297,14 @@ static int export_all(struct export *export)
                                  .timeout_ms = export->query.timeout_ms,
                                  .again_ms = export->query.again_ms};
     struct millrace_result *tables;
-    enum millrace_code got = query_source(export, &all, &tables);
+    struct millrace_query selection = export->query;
+    enum millrace_code got;
+    enum err err;
     int code;
 
+    selection.table = export->select.table;
+    err = export->backup ? ERR_OK : query_check(export->m, &selection);
+    got = err != ERR_OK ? client_fail(export->m, err) : query_source(export, &all, &tables);
     if (got != MILLRACE_OK)
         return failed(export, got);
     code = check_policies(export);

@@ -107,11 +107,14 @@ static bool check_tag(struct lookup *lookup, const char *tag)
     return false;
 }
 
+/* The node refuses an unknown tag in a condition that would hold without it. */
 static void check_condition(struct lookup *lookup, const struct query_match *match)
 {
     struct query query = lookup->table;
 
-    if (!check_tag(lookup, match->name) || match->op > QUERY_NOT_EQUAL || *match->value == '\0')
+    if (*match->value == '\0' || match->op == QUERY_NOT_MATCHES ||
+        (match->op != QUERY_NOT_EQUAL && !check_tag(lookup, match->name)) ||
+        match->op == QUERY_MATCHES)
         return;
     query.about = QUERY_SERIES;
     query.where[query.where_count++] = (struct query_match){match->name, match->value, QUERY_EQUAL};
@@ -157,7 +160,7 @@ static void check_names(struct lookup *lookup, const struct query *query,
     if (empty && !check_table(lookup))
         return;
     for (uint32_t i = 0; i < query->where_count; i++)
-        if (empty || query->where[i].op != QUERY_EQUAL || *query->where[i].value == '\0')
+        if (empty || query->where[i].op == QUERY_NOT_EQUAL)
             check_condition(lookup, &query->where[i]);
     for (uint32_t i = 0; i < query->group_count; i++)
         if (!shows(result, COLUMN_TAG, query->group_by[i], false))

@@ -63,6 +63,7 @@ enum cli_impact cli_impact_tell(const char *command, struct millrace *m, struct 
     struct millrace_text_options options = {.size = sizeof options};
     enum cli_impact impact = CLI_IMPACT_HARMLESS;
     struct millrace_cursor *cursor = NULL;
+    bool is_delete = slice_starts_with(bytes_text(statement), "DELETE ");
     struct bytes text = {0};
     enum err err;
 
@@ -75,10 +76,14 @@ enum cli_impact cli_impact_tell(const char *command, struct millrace *m, struct 
                       : (enum err)millrace_influxql(m, (const char *)text.data, &options, &cursor);
     if (err == ERR_OK)
         err = print_rows(command, cursor, &impact);
-    /* The command itself reports a missing database or permission. */
-    if (err != ERR_OK && err != ERR_NOT_FOUND && err != ERR_DENIED)
+    if (err == ERR_INVALID && is_delete) {
+        cli_error(command, 0, "%s", err_detail());
+        impact = CLI_IMPACT_REFUSED;
+    } else if (err != ERR_OK && err != ERR_NOT_FOUND && err != ERR_DENIED) {
+        /* The command itself reports a missing database or permission. */
         cli_error(command, 0, "cannot check for uplinks, subscriptions and continuous queries: %s",
                   err_detail());
+    }
     millrace_cursor_close(cursor);
     bytes_fini(&text);
     return impact;

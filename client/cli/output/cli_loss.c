@@ -145,6 +145,8 @@ static bool tell(const char *command, struct millrace *m, const char *database,
     free(query);
     result_fini(&loss.result);
     cli_print_time(loss.oldest_ns, oldest);
+    if (err == ERR_INVALID && rows->table != NULL)
+        return false; /* The delete itself is refused, with a better reason. */
     if (err != ERR_OK && loss.rows > 0)
         cli_error(command, 0,
                   "at least %" PRIu64 " %ss will be deleted; counting stopped early: %s", loss.rows,

@@ -46,6 +46,7 @@ struct millrace_feed {
     char name[MARK_NAME_MAX + 1]; /* Empty if the feed has no name. */
     /* Owned. It holds the table, or "" for all, and the conditions. */
     struct message_query selection;
+    bool is_checked; /* Its conditions have been checked since there are rows to deliver. */
     uint32_t timeout_ms;
     uint32_t
         generation; /* Log indexes and series ids are valid only in this recovery generation. */
@@ -309,6 +310,30 @@ static enum err check_site(struct millrace_feed *feed)
     return err;
 }
 
+/* Have the node check the names in the conditions. A feed that already exists must not stop because
+ * the series that it excludes have gone, or are yet to come. It therefore selects missing tags in
+ * place of its negations, which the node refuses only for a field or a misspelled name. */
+static enum err check_names(const struct millrace_feed *feed, bool is_new)
+{
+    static const char *const ops[] = {"=", "!=", "=~", "!~"};
+    const struct query *selection = &feed->selection.query;
+    struct millrace_condition where[QUERY_TAGS_MAX];
+
+    for (uint32_t i = 0; i < selection->where_count; i++) {
+        const struct query_match *match = &selection->where[i];
+
+        CHECK(match->op <= QUERY_NOT_MATCHES);
+        where[i] = is_new || !query_op_is_negated(match->op)
+                       ? (struct millrace_condition){match->name, ops[match->op], match->value}
+                       : (struct millrace_condition){match->name, "=", ""};
+    }
+    return query_check(feed->m, &(struct millrace_query){
+                                    .table = selection->table[0] != '\0' ? selection->table : NULL,
+                                    .where = where,
+                                    .where_count = selection->where_count,
+                                    .timeout_ms = feed->timeout_ms});
+}
+
 /* Move a new cursor to the end of its shard. A named feed also counts the values that it skips. */
 static enum err skip_stored(struct millrace_feed *feed, uint32_t number)
 {
@@ -333,7 +358,7 @@ static enum err skip_stored(struct millrace_feed *feed, uint32_t number)
  * beginning, which may repeat rows but misses none. */
 static enum err find_position(struct millrace_feed *feed, bool from_now)
 {
-    bool is_named = feed->name[0] != '\0';
+    bool is_named = feed->name[0] != '\0', is_new = true;
     enum err err;
 
     continuity_restart(&feed->continuity);
@@ -345,9 +370,11 @@ static enum err find_position(struct millrace_feed *feed, bool from_now)
     for (uint32_t i = 0; i < feed->shard_count && err == ERR_OK; i++) {
         if (is_named)
             err = load_shard(feed, i);
-        from_now &= feed->shards[i].version == 0;
+        is_new &= feed->shards[i].version == 0;
     }
-    for (uint32_t i = 0; i < feed->shard_count && err == ERR_OK && from_now; i++)
+    if (err == ERR_OK)
+        err = check_names(feed, is_new);
+    for (uint32_t i = 0; i < feed->shard_count && err == ERR_OK && is_new && from_now; i++)
         err = skip_stored(feed, i);
     return err == ERR_OK && is_named ? save(feed) : err;
 }
@@ -507,7 +534,10 @@ static enum err read_shard(struct millrace_feed *feed, uint32_t number, struct t
 
         if (pages == TURN_PAGES || turn->bytes >= TURN_BYTES)
             return ERR_OK;
-        err = changes_reader_page(feed->m, &range, &page, &cursor->place);
+        err = feed->is_checked ? ERR_OK : check_names(feed, false);
+        feed->is_checked = err == ERR_OK;
+        if (err == ERR_OK)
+            err = changes_reader_page(feed->m, &range, &page, &cursor->place);
         shard->unsaved |= err == ERR_OK;
     }
     if (err != ERR_OK)

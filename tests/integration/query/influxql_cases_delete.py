@@ -7,7 +7,7 @@ CONDITIONS = [
     "h = 'a'", "'b' = h", "h != 'a'", "h <> ''", "h = ''", "nothing = 'a'", "h::tag = 'a' AND r = 'eu'",
     "h = 'b' OR h = 'a' OR r = 'us'", "h != 'a' AND h != 'b'", "(h = 'a' OR h = 'b') AND r != 'eu'",
     "h =~ /a/", "h !~ /a/", "h =~ /^(a|b)$/", "h =~ /^.$/", "h =~ /^$/", "h =~ /x/", "h =~ /(?i)B/ OR r !~ /./",
-    "time < 2s", "time <= 2s", "time > 1s AND time < 3s", "time = 2000000000", "time > now()", "time < 0",
+    "time < 2s", "time <= 2s", "time > 1s AND time < 3s", "time = 2000000000ns", "time > now()", "time < 0",
     "time >= '1970-01-01T00:00:02Z' AND h =~ /b/", "time > 3s AND time < 1s", "h = 'a' AND h = 'b'", "false"]
 TABLES = [*(f"t{i}" for i in range(len(CONDITIONS))), "s", "u1", "u2", "u3", "u4", "w"]
 LINES = [f"{table}{tags} v={2**i}i {second * 10**9}" for table in TABLES
@@ -45,4 +45,6 @@ CASES = [
     Case("DELETE FROM w WHERE time < 1s OR time > 2s", "refused; InfluxDB intersects the ranges"),
     Case('DELETE FROM w WHERE h != "a"', "refused: InfluxDB compares two tags, and deletes what was to stay"),
     Case("DELETE FROM net WHERE time < now(); SHOW SERIES FROM net"),
+    Case("DELETE FROM t0 WHERE H != 'b'", "refused: InfluxDB takes the name for a missing tag, and deletes all"),
+    Case("DELETE FROM t1 WHERE time > 1767830400", "refused: InfluxDB reads the seconds as nanoseconds"),
 ]

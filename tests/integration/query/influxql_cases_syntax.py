@@ -47,7 +47,7 @@ time =~ /a/
 host = ''
 host != ''
 nothing = ''
-nothing != 'x'
+nothing::tag != 'x'
 nothing > 1
 host =~ /^a$/
 host !~ /^a$/
@@ -88,7 +88,6 @@ state =~ /w/
 state !~ /w/
 usage = '5'
 usage::field > 10
-usage::tag = ''
 procs::float > 2.5
 procs::string = ''
 host::field = 'a'
@@ -114,7 +113,11 @@ usage::text = 1
 OTHER_CONDITIONS = {
     HINT: ["time < '2024-01-10' + 15000w", "host =~ /(/", "host =~ /a", "host = 'a", "host = 'a\\b'", "usage > 1e3"],
     "refused, where InfluxDB finds nothing": ["time + 1h > now()"],
-    "the same, with a warning": ['host = "a"', "state = ok", "host = 'a' OR host = 'b' AND time > 1704845000s"],
+    "refused: InfluxDB takes the name for a missing tag": ['host = "a"', "state = ok", "nothing != 'x'",
+                                                           "usage::tag = ''"],
+    "refused: InfluxDB reads the number as nanoseconds": ["time > 1704845000", "time > 2024-01-10",
+                                                          "time < now() - 30"],
+    "the same, with a warning": ["host = 'a' OR host = 'b' AND time > 1704845000s"],
     "InfluxDB intersects time ranges, even under OR": [
         "time > 1704844820s OR time < 1704844860s", "host = 'a' OR time > 1704845000s"],
     "integers divide as floats, as in SELECT": ["procs / 2 = 3.5"],

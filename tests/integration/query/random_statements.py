@@ -204,7 +204,7 @@ class OddGenerator(Generator):
             return f"time <= {LAST_BOUND}", ["1000w", "5000w, 3d", "120mo"]
         middle, ticks = self.dice.choice(ODD_TIMES), self.dice.choice([20, 200, 600])
         ends = [(middle + side * self.dice.randrange(ticks * ODD_TICK)) * 10**9 for side in (-1, 1)]
-        return (f"time >= {max(ends[0], 2 - 2**63)} AND time <= {min(ends[1], LAST_BOUND)}",
+        return (f"time >= {max(ends[0], 2 - 2**63)}ns AND time <= {min(ends[1], LAST_BOUND)}ns",
                 [f"{ticks * 10}s", f"{ticks * 13}s, 77s", "1h", "1d", "1mo"])
 
     def test(self, a: str) -> str:

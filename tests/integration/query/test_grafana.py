@@ -89,7 +89,8 @@ def test_the_command_says_what_is_wrong(site):
             (["SELECT FROM"], 1, "error parsing query"), (["SELECT v FROM a", "--db", "none"], 1, "not found"),
             (["SELECT v FROM a", "--limit", "1"], 2, "--limit"), (["SHOW", "DATABASES"], 2, "in quotes"),
             ([" "], 1, "no statement"), (["SELECT v FROM a", "--consistency", "some"], 1, "expected leader"),
-            (['SELECT rx FROM plant..net WHERE host = "a"'], 0, "warning: ")]:
+            (['SELECT rx FROM plant..net WHERE host = "a"'], 1, "single quotes"),
+            (["SELECT typo FROM plant..net"], 0, "warning: ")]:
         done = site.run("query", *arguments)
         assert done.returncode == code and said in done.stderr, done
 

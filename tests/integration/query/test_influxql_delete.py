@@ -114,7 +114,7 @@ def test_random_deletes_take_what_a_model_takes(site):
 def test_a_delete_that_takes_many_turns_of_a_worker_ends(site):
     write(site.nodes[0].http, "g", [f"m,h={i} v={i}i 1" for i in range(2000)])
     last_column(site.nodes[1], "g",
-                "DROP SERIES WHERE " + " OR ".join(f"(h = '{i * 20}' AND r = '')" for i in range(100)))
+                "DROP SERIES WHERE " + " OR ".join(f"(h = '{i * 20}' AND h != '')" for i in range(100)))
     assert set(last_column(site.nodes[2], "g", "SHOW SERIES")) == {f"m,h={i}" for i in range(2000) if i % 20}
 
 

@@ -73,9 +73,9 @@ def test_comparison_with_the_copy_can_fail(copy):
 RECENT = "time >= '2024-01-01Z' AND time < '2025-01-01Z'"
 FORMS = {
     f"SELECT f FROM @ WHERE {RECENT}": "WHERE time >= 1704067200000000000 AND time < 1735689600000000000 GROUP BY *",
-    "SELECT f FROM @ WHERE time <= '1970-01-01Z'": "WHERE time < 1000 ",
+    "SELECT f FROM @ WHERE time <= '1970-01-01Z'": "WHERE time < 1000ns ",
     "SELECT f FROM @ WHERE time > now()": "WHERE time >= ",
-    "SELECT f FROM @ WHERE time::date = '1970-01-02'": "WHERE time >= 86400000000000 AND time < 172800000000000",
+    "SELECT f FROM @ WHERE time::date = '1970-01-02'": "WHERE time >= 86400000000000ns AND time < 172800000000000ns",
     "SELECT f FROM @ WHERE device = 'it''s'": '"device"::tag = $p1 ...{"p1":"it\'s"}',
     "SELECT f FROM @ WHERE device = 'Kühler'": '"device"::tag = $p1',
     "SELECT f FROM @ WHERE device = ''": "(no rows)",

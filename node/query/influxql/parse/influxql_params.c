@@ -39,10 +39,10 @@ static bool read_duration(struct influxql_expr *leaf)
     struct token token = token_first((struct slice){leaf->text, strlen(leaf->text)});
     bool negative = token_take(&token, "-");
 
+    leaf->text = token_unit(&token);
     if (token_take_duration(&token, &leaf->bits) != ERR_OK)
         return false;
     leaf->integer *= negative ? -1 : 1;
-    leaf->text = NULL;
     return token.kind == TOKEN_END;
 }
 

@@ -236,6 +236,7 @@ static struct influxql_expr *read_leaf(struct influxql_parser *parser, const cha
         token_next(token);
     } else if (token->kind == TOKEN_DURATION) {
         leaf->kind = INFLUXQL_DURATION;
+        leaf->text = token_unit(token);
         influxql_parse_ok(parser, token_take_duration(token, &leaf->bits));
     } else if (token_is(token, "TRUE") || token_is(token, "FALSE")) {
         leaf->kind = INFLUXQL_BOOLEAN;
@@ -396,6 +397,8 @@ static struct influxql_expr *read_operand(struct influxql_parser *parser)
         return read_signed(parser, 1);
     if (token_take(token, "(")) {
         node = influxql_parse_expr(parser);
+        if (node->kind == INFLUXQL_BINARY)
+            node->integer = 1;
         influxql_parse_need(parser, ")");
     } else if (token_take(token, "*")) {
         node = new_node(parser, INFLUXQL_WILDCARD);

@@ -4,12 +4,19 @@
  *     now() - 2 * 1h    1700000000000ms    1700000000000000000    '2024-03-31T12:00:00.5+02:00'
  *     '2024-03-31'    '2024-03-31 12:00:00'                       these two are in the zone of tz()
  *
+ * A bare number is in ns. Where it is plainly meant otherwise, influxql_time_check() refuses it.
+ *
  * Thread   Any.
  */
 #include "node/query/influxql/parse/influxql_tree.h"
 
+#include <inttypes.h>
 #include <math.h>
+#include <stdio.h>
 
+#include "storage/base/clk.h"
+#include "storage/text/epoch.h"
+#include "storage/text/quote.h"
 #include "storage/text/rfc3339.h"
 #include "storage/text/time_zone.h"
 
@@ -56,6 +63,11 @@ static bool to_integer(double number, int64_t *ret_value)
     return true;
 }
 
+static bool is_zero(const struct influxql_expr *expr, int64_t value)
+{
+    return expr->kind == INFLUXQL_NUMBER ? expr->number == 0 : value == 0;
+}
+
 /* Apply an operator to the values of its operands. Returns false on overflow. */
 static bool compute(const struct influxql_expr *expr, int64_t a, int64_t b, int64_t *ret_ns)
 {
@@ -68,8 +80,8 @@ static bool compute(const struct influxql_expr *expr, int64_t a, int64_t b, int6
     if (expr->op == INFLUXQL_SUBTRACT)
         return !__builtin_sub_overflow(a, b, ret_ns);
     if (left->kind == INFLUXQL_NUMBER || right->kind == INFLUXQL_NUMBER)
-        return to_integer(expr->op == INFLUXQL_MULTIPLY || y == 0 ? x * y : x / y, ret_ns);
-    if (expr->op == INFLUXQL_MULTIPLY || b == 0 || b == -1) /* x / 0 is 0. */
+        return to_integer(expr->op == INFLUXQL_MULTIPLY ? x * y : x / y, ret_ns);
+    if (expr->op == INFLUXQL_MULTIPLY || b == -1)
         return !__builtin_mul_overflow(a, b, ret_ns);
     *ret_ns = a / b;
     return true;
@@ -94,6 +106,8 @@ enum err influxql_time_of(const struct influxql_expr *expr, int64_t now_ns,
         err = influxql_time_of(expr->first, now_ns, zone, &ns);
         if (err == ERR_OK)
             err = influxql_time_of(expr->first->next, now_ns, zone, &other_ns);
+        if (err == ERR_OK && expr->op == INFLUXQL_DIVIDE && is_zero(expr->first->next, other_ns))
+            err = err_set(ERR_INVALID, "time %s divides by zero", influxql_tree_show(expr).text);
         fits = err != ERR_OK || compute(expr, ns, other_ns, &ns);
     } else {
         err = incompatible(expr);
@@ -104,4 +118,129 @@ enum err influxql_time_of(const struct influxql_expr *expr, int64_t now_ns,
     if (err == ERR_OK)
         *ret_ns = ns;
     return err;
+}
+
+/* ---- Bounds in another unit ------------------------------------------------------------------ */
+
+#define MODERN_NS (EPOCH_1990_S * (int64_t)NS_PER_S)
+
+/* What the leaves of an expression are, as a set of bits. */
+enum { HAS_MOMENT = 1, HAS_NS = 2, HAS_SECONDS = 4, HAS_MINUTES = 8 };
+
+static unsigned units_of(const struct influxql_expr *expr)
+{
+    if (expr->kind == INFLUXQL_BINARY)
+        return units_of(expr->first) | units_of(expr->first->next);
+    if (expr->kind != INFLUXQL_DURATION)
+        return expr->kind <= INFLUXQL_NUMBER ? 0 : HAS_MOMENT;
+    if (expr->text[0] == '\0' || strcmp(expr->text, "ns") == 0)
+        return HAS_NS;
+    return expr->text[1] == '\0' && strchr("mhdw", expr->text[0]) ? HAS_MINUTES : HAS_SECONDS;
+}
+
+bool influxql_time_is_length(const struct influxql_expr *expr, bool any_unit)
+{
+    unsigned units = units_of(expr);
+
+    return (units & (HAS_MOMENT | HAS_NS)) == 0 && (any_unit || (units & HAS_MINUTES) != 0);
+}
+
+/* The suffix of a likely unit. */
+static const char *suffix_of(int64_t unit_ns)
+{
+    return unit_ns == 1000 ? "u" : epoch_unit_name(unit_ns);
+}
+
+/* Refuse a number, written in `unit_ns`, that looks like a Unix time in a larger unit. */
+static enum err check_unit(int64_t at_ns, int64_t unit_ns)
+{
+    int64_t number = at_ns / unit_ns, likely_ns = epoch_likely_unit(number);
+
+    if (likely_ns <= unit_ns)
+        return ERR_OK;
+    return err_set(ERR_INVALID,
+                   "time %" PRId64 "%s is read as %s: write %" PRId64 "%s for %s, or %" PRId64
+                   "ns if you mean 1970",
+                   number, unit_ns > 1 ? suffix_of(unit_ns) : "", quote_time(at_ns).text, number,
+                   suffix_of(likely_ns), quote_time_s(number / (NS_PER_S / likely_ns)).text, at_ns);
+}
+
+/* Write the date that 20260108, 20260108120000, 2026-01-08 or 2026/01/08 stands for, if any. */
+static bool spell_date(const struct influxql_expr *expr, char text[32])
+{
+    int64_t parts[3] = {0};
+    struct rfc3339 unused;
+
+    if (expr->kind == INFLUXQL_INTEGER) {
+        int64_t day = expr->integer / (expr->integer > INT32_MAX ? 1000000 : 1);
+
+        parts[0] = day / 10000;
+        parts[1] = day / 100 % 100;
+        parts[2] = day % 100;
+    } else if (expr->kind == INFLUXQL_BINARY && expr->first->kind == INFLUXQL_BINARY) {
+        const struct influxql_expr *leaves[] = {expr->first->first, expr->first->first->next,
+                                                expr->first->next};
+
+        for (size_t i = 0; i < 3; i++)
+            parts[i] = leaves[i]->kind == INFLUXQL_INTEGER ? leaves[i]->integer : 0;
+    }
+    if (parts[0] < 1990 || parts[0] >= 2100 || (uint64_t)parts[1] > 12 || (uint64_t)parts[2] > 31)
+        return false;
+    (void)snprintf(text, 32, "%d-%02d-%02d", (int)parts[0], (int)parts[1], (int)parts[2]);
+    return rfc3339_scan(text, &unused) == ERR_OK;
+}
+
+/* Check an expression without any unit that stands for a whole timestamp. */
+static enum err check_bare(const struct influxql_expr *expr, int64_t at_ns)
+{
+    char date[32];
+    enum err err = check_unit(at_ns, 1);
+    bool is_date = spell_date(expr, date);
+
+    if (err != ERR_OK ||
+        (!is_date && (expr->kind != INFLUXQL_BINARY || at_ns >= MODERN_NS || at_ns <= -MODERN_NS)))
+        return err;
+    if (!is_date)
+        (void)snprintf(date, sizeof date, "YYYY-MM-DD");
+    return err_set(ERR_INVALID,
+                   "time %s is read as %" PRId64 " ns after 1970: write a date in single quotes, "
+                   "as '%s', or give the number a unit",
+                   influxql_tree_show(expr).text, at_ns, date);
+}
+
+/* Check an operand of a sum that has a unit or a moment. */
+static enum err check_term(const struct influxql_expr *term, const struct influxql_expr *sum)
+{
+    int64_t ns = 0;
+
+    if (term->kind == INFLUXQL_DURATION && term != sum->first)
+        return ERR_OK; /* It is a length, however large. */
+    if (units_of(term) != 0 || influxql_time_of(term, 0, NULL, &ns) != ERR_OK)
+        return influxql_time_check(term, 0);
+    if (ns == 0)
+        return ERR_OK;
+    if ((units_of(sum) & HAS_MOMENT) == 0 &&
+        (epoch_likely_unit(ns) != 0 || ns >= MODERN_NS ||
+         (term == sum->first && term->kind == INFLUXQL_BINARY)))
+        return check_bare(term, ns);
+    return err_set(ERR_INVALID,
+                   "%s has no unit in time %s, and is read as nanoseconds: write %" PRId64
+                   "s, %" PRId64 "m, %" PRId64 "h, %" PRId64 "d or %" PRId64 "ns",
+                   influxql_tree_show(term).text, influxql_tree_show(sum).text, ns, ns, ns, ns, ns);
+}
+
+enum err influxql_time_check(const struct influxql_expr *expr, int64_t at_ns)
+{
+    enum err err;
+
+    if (units_of(expr) == 0)
+        return check_bare(expr, at_ns);
+    if (expr->kind == INFLUXQL_DURATION && strcmp(expr->text, "ms") == 0)
+        return check_unit(expr->integer, NS_PER_MS);
+    if (expr->kind == INFLUXQL_DURATION && strcmp(expr->text, "u") == 0)
+        return check_unit(expr->integer, 1000);
+    if (!influxql_tree_is_op(expr, INFLUXQL_ADD) && !influxql_tree_is_op(expr, INFLUXQL_SUBTRACT))
+        return ERR_OK;
+    err = check_term(expr->first, expr);
+    return err != ERR_OK ? err : check_term(expr->first->next, expr);
 }

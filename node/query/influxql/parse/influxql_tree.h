@@ -35,7 +35,7 @@ enum influxql_expr_kind {
     INFLUXQL_INTEGER,  /* `integer` */
     INFLUXQL_UNSIGNED, /* `bits`; only for values above INT64_MAX. */
     INFLUXQL_NUMBER,   /* `number` */
-    INFLUXQL_DURATION, /* `integer`, in ns; it may be negative. */
+    INFLUXQL_DURATION, /* `integer`, in ns; it may be negative. `text`: its last unit, or "". */
     INFLUXQL_BOOLEAN,  /* `integer`: 0 or 1. */
     INFLUXQL_TEXT,     /* `text` */
     INFLUXQL_PATTERN,  /* `text`; it is known to compile. */
@@ -43,7 +43,7 @@ enum influxql_expr_kind {
     INFLUXQL_NAME,     /* `text`, `cast`: a field, a tag, or time. */
     INFLUXQL_WILDCARD, /* `cast` */
     INFLUXQL_CALL,     /* `text`, in lower case; the operands are its arguments. */
-    INFLUXQL_BINARY,   /* `op`; two operands, or more for AND and OR. */
+    INFLUXQL_BINARY, /* `op`; two operands, or more for AND and OR. `integer`: 1 in parentheses. */
 };
 
 enum influxql_op {
@@ -169,6 +169,13 @@ struct time_zone;
  * means UTC. ERR_INVALID if it is not a time, or lies outside the years 1677 to 2262. */
 MUST_CHECK enum err influxql_time_of(const struct influxql_expr *expr, int64_t now_ns,
                                      const struct time_zone *zone, int64_t *ret_ns);
+
+/** Refuse a valid bound that is plainly in another unit, such as 1767830400, 2026-01-08 or
+ * now() - 30. `at_ns` is its value. ERR_INVALID. */
+MUST_CHECK enum err influxql_time_check(const struct influxql_expr *expr, int64_t at_ns);
+/** Whether a bound has neither a date, nor now(), nor the unit ns, so that it may have been meant
+ * as a length of time. Unless `any_unit` is set, it must be in minutes or a larger unit. */
+bool influxql_time_is_length(const struct influxql_expr *expr, bool any_unit);
 
 /** An expression as InfluxDB prints it in errors, truncated to fit. */
 struct influxql_shown {

@@ -220,6 +220,20 @@ enum err token_take_text(struct token *token, char *buffer)
     return ERR_OK;
 }
 
+const char *token_unit(const struct token *token)
+{
+    static const char *const names[] = {"ns", "ms", "u", MICRO, "s", "m", "h", "d", "w"};
+
+    for (size_t i = 0; i < sizeof names / sizeof *names && token->kind == TOKEN_DURATION; i++) {
+        size_t size = strlen(names[i]);
+
+        if (token->text.size > size &&
+            memcmp(token->text.data + token->text.size - size, names[i], size) == 0)
+            return strcmp(names[i], MICRO) == 0 ? "u" : names[i];
+    }
+    return "";
+}
+
 enum err token_take_duration(struct token *token, uint64_t *ret_ns)
 {
     static const struct amount_unit units[] = {{"ns", 1},

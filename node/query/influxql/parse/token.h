@@ -63,6 +63,8 @@ MUST_CHECK enum err token_cut_pattern(struct token *token);
 MUST_CHECK enum err token_take_text(struct token *token, char *buffer);
 /** Take a duration of up to INT64_MAX ns. ERR_INVALID. */
 MUST_CHECK enum err token_take_duration(struct token *token, uint64_t *ret_ns);
+/** The static name of the last unit of a duration, or "" for another token. */
+const char *token_unit(const struct token *token);
 
 /** Returns ERR_INVALID: "WHAT at line 1, char 8". */
 enum err token_fail(const struct token *token, const char *what);

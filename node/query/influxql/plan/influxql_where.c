@@ -5,7 +5,6 @@
 #include "storage/base/check.h"
 #include "storage/query/arith.h"
 #include "storage/query/row_filter.h"
-#include "storage/text/quote.h"
 
 #define PATTERN_SIGNS "\\.[](){}*+?^$|"
 
@@ -46,9 +45,11 @@ static enum err range_of(const struct influxql_job *with, const struct time_zone
     bool strict = op == INFLUXQL_LESS || op == INFLUXQL_GREATER;
     bool upper = (op == INFLUXQL_LESS || op == INFLUXQL_LESS_EQUAL) != turned;
     int64_t at_ns = 0;
-    enum err err = influxql_time_of(turned ? comparison->first : comparison->first->next,
-                                    with->env->now_ns, zone, &at_ns);
+    const struct influxql_expr *bound = turned ? comparison->first : comparison->first->next;
+    enum err err = influxql_time_of(bound, with->env->now_ns, zone, &at_ns);
 
+    if (err == ERR_OK && with->pin == NULL) /* A continuous query replaces the range. */
+        err = influxql_time_check(bound, at_ns);
     if (err != ERR_OK)
         return err;
     if (op != INFLUXQL_EQUAL && (op < INFLUXQL_LESS || op > INFLUXQL_GREATER_EQUAL))
@@ -111,7 +112,8 @@ struct split {
 };
 
 /* Whether an OR has the form host = 'a' OR host = 'b' AND time > x. Dashboards append their time
- * range without parentheses, and rely on InfluxDB to apply it to every operand. */
+ * range without parentheses, and rely on InfluxDB to apply it to every operand. Parentheses around
+ * the operand that has the range say that it is its own. */
 static bool shares_bounds(const struct influxql_expr *list)
 {
     uint32_t timed = 0;
@@ -119,7 +121,7 @@ static bool shares_bounds(const struct influxql_expr *list)
     for (const struct influxql_expr *one = list->first; one != NULL; one = one->next) {
         unsigned found = subjects(one);
 
-        if (found != ON_OTHERS && found != (ON_TIME | ON_OTHERS))
+        if (found != ON_OTHERS && (found != (ON_TIME | ON_OTHERS) || one->integer != 0))
             return false;
         timed += found != ON_OTHERS;
     }
@@ -144,6 +146,10 @@ static enum err find_bounds(const struct split *split, const struct influxql_exp
     if (!influxql_tree_is_list(expr))
         return check_operand(expr);
     if (unites && !under_or && shares_bounds(expr)) {
+        if (split->with->statement->kind == INFLUXQL_DELETE)
+            return err_set(ERR_INVALID,
+                           "it is ambiguous whether the time range applies to both sides of OR, "
+                           "and nothing was deleted: write (a OR b) AND time > ...");
         influxql_response_warn(split->with->response,
                                "the time range applies to both sides of OR, as in InfluxDB: write "
                                "(a OR b) AND time > ..., or give each side its own time range");
@@ -403,16 +409,8 @@ static void put_field(struct bytes *filter, const struct job_field *field, unsig
  * must not count as equal. */
 static void end_two_names(struct builder *builder, const struct influxql_expr *expr)
 {
-    const struct influxql_expr *left = expr->first, *right = left->next;
-    struct quote name = quote(slice_from_text(right->text));
-
-    if (right->cast == INFLUXQL_CAST_NONE)
-        influxql_response_warn(
-            builder->with->response,
-            "\"%s\" is interpreted as a tag name: for a string, write '%s' in single quotes",
-            name.text, name.text);
     if (expr->op == INFLUXQL_EQUAL) {
-        put_expr(builder, right);
+        put_expr(builder, expr->first->next);
         row_filter_put_text(&builder->filter, ROW_FILTER_TEXT, slice_from_text(""));
         row_filter_put(&builder->filter, ROW_FILTER_NOT_EQUAL);
         row_filter_put(&builder->filter, ROW_FILTER_AND);

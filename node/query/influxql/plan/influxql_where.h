@@ -6,7 +6,7 @@
  *
  * The bounds enclose all time ranges of the condition. Comparisons of time that the bounds do not
  * decide, such as ranges joined by OR, go to the filter. One form keeps InfluxDB's meaning, with a
- * warning: in `a OR b AND time > x`, the time range applies to `a` too.
+ * warning: in `a OR b AND time > x`, the time range applies to `a` too. A DELETE refuses it.
  *
  * A name is a field if the table has such a field, and a tag otherwise; `_name` is the table.
  * Conditions on tags alone use the series index where possible, and host = 'a' OR host = 'b' OR ...
@@ -50,8 +50,7 @@ MUST_CHECK enum err influxql_where_split(const struct influxql_job *with,
                                          struct influxql_where *ret_where);
 
 /**
- * Set the database, table, time range, conditions and filter of a query. It warns about host = "a",
- * where the user probably meant a string.
+ * Set the database, table, time range, conditions and filter of a query.
  *
  * Owner    The query points into the tree, the schema and `*ret_memory`, which may be NULL. The
  *          caller frees that with job_memory_free().

@@ -255,7 +255,7 @@ Test(many_series, tables_give_the_same_together_as_one_by_one)
         "SELECT min(w) FROM /.*/ WHERE id != 'e5' GROUP BY id SLIMIT 2 SOFFSET 1",
         "SELECT median(v), first(w) FROM /.*/ WHERE id =~ /^e1/",
         "SELECT * FROM /t[1-5]/ WHERE id = 'e7'",
-        "SELECT v FROM /.*/ WHERE id = 'none' AND state = \"on\"",
+        "SELECT v FROM /.*/ WHERE id = 'none' AND state = only",
         "SELECT first(v) FROM t01, t02, t04, t46 GROUP BY state",
         "SHOW TAG VALUES WITH KEY = id WHERE state = 'on'",
     };

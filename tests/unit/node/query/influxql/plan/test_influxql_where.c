@@ -44,13 +44,14 @@ Test(influxql_where, what_the_index_can_do_is_not_left_to_the_filter)
         {"a != 'x' AND a != 'y'", "a!~^(x|y)$ "},
         {"a != 'x' OR a != 'y'", "filter "},
         {"(a = 'x' OR b = 'y') AND f::tag = 'z'", "f=z filter "},
-        {"a = \"x\"", "filter hint "},
+        {"a = \"x\"", "filter "},
         {"a = b::tag OR a = f", "filter "},
         {"time = 3 OR time = 7", "[3,8) filter "},
         {"time > 2 AND (time < 5 OR time < 9) AND a = 'x'", "[3,9) a=x "},
         {"time > 8 AND time < 2 OR time = 5", "[5,6) "},
         {"a = 'x' AND time = 5 OR a = 'y' AND time = 5", "[5,6) a=~^(x|y)$ "},
         {"a = 'x' OR a = 'y' AND time = 5", "[5,6) a=~^(x|y)$ hint "},
+        {"a = 'x' OR (a = 'y' AND time = 5)", "[-9223372036854775808,9223372036854775807) filter "},
     };
     char text[100], found[100];
 
