@@ -48,8 +48,8 @@ class End:
         results = []
 
         def responds():
-            results.append(self.run("export", "--db", database or self.database, "--consistency", "linearizable",
-                                    *options))
+            results.append(self.run("export", "--db", database or f"{self.database}/autogen", "--consistency",
+                                    "linearizable", *options))
             return results[-1].returncode == 0 or "has no table" in results[-1].stderr
 
         wait_until(responds, lambda: results[-1], pause_max=COMMAND_PAUSE)

@@ -148,7 +148,8 @@ class Site:
         return [host for host in NODES if any(name.startswith(f"millrace_gateway_{metric}{{") and f'"{label}"' in name
                                               and value == 1 for name, value in self.metrics(host, GATEWAY).items())]
 
-    def rows(self, table: str, *options: str, database: str = DATABASE, host: str = NODES[0]) -> Iterator[Row]:
+    def rows(self, table: str, *options: str, database: str = f"{DATABASE}/autogen",
+             host: str = NODES[0]) -> Iterator[Row]:
         command = f"export --db {database} --table {table} --format jsonl --consistency linearizable"
         for line in self.admin(" ".join([command, *options]), host=host).splitlines():
             row = json.loads(line)

@@ -31,6 +31,11 @@ def values_of(lines):
                   if not series.startswith("ALERTS") for field in fields.split(","))
 
 
+def policy_of(database, level):
+    """An export of a database with several policies must name one. Below level 5, the first one lost its name."""
+    return {"kept": "kept/first" if level >= 5 else "kept/autogen", "meters": "meters/autogen"}.get(database, database)
+
+
 def wait_values(node, database, expected, *options):
     """Rollups and uplinks take a moment, and so does a replica that catches up."""
     def difference():
@@ -51,7 +56,7 @@ def is_admitted(node, token):
 
 def check_node(node, expected, admitted=("meter",)):
     for database, values in expected["values"].items():
-        wait_values(node, database, values)
+        wait_values(node, policy_of(database, expected["level"]), values)
     for name, text in expected["documents"].items():
         assert admin(node, "config", "get", name) == text
     for name, token in expected["tokens"].items():
@@ -193,7 +198,8 @@ def test_a_backup_is_exported_and_restored(tmp_path, version):
         backup = old.dir / "backup" if "backup" in expected else old.nodes[0].dir
         values = expected.get("backup", expected["values"])
         for database in set(values) - {"meters/long"}:  # The rollup may not have run yet.
-            assert values_of(must(millrace("export", "--backup", backup, "--db", database))) == sorted(values[database])
+            exported = must(millrace("export", "--backup", backup, "--db", policy_of(database, level)))
+            assert values_of(exported) == sorted(values[database])
 
         # Without a site map, a backup is restored onto the same node IDs. A split needs level 8.
         nodes = [site.add() for _ in range(3 if level < 6 else 1)]
