@@ -528,6 +528,12 @@ static int settle(struct cli_site *site, const struct arguments *arguments)
                          site->dir, plural(count_members(site), "node").text,
                          plural(site->shards, "shard").text, (unsigned)site->base_port);
     }
+    for (uint32_t i = 0;
+         arguments->workers && arguments->workers != site->workers && i < site->nodes; i++)
+        if (cli_site_pid(site, i) != 0)
+            return cli_error(
+                "local", CLI_FAILED,
+                "--workers takes effect when nodes start: run millrace local down first");
     if (arguments->workers)
         site->workers = (uint32_t)arguments->workers;
     code = settle_mqtt(site, arguments);
@@ -542,20 +548,12 @@ static int settle(struct cli_site *site, const struct arguments *arguments)
     return cli_site_save(site) == ERR_OK ? CLI_OK : fail();
 }
 
-/* The address is remembered, so each start repeats the warning. */
-static void warn_of_mqtt(const struct cli_site *site)
+/* Only running nodes can tell whether a stored setting overrides an option. The address is
+ * remembered, so each start repeats the warning that it is open. */
+static int check_mqtt(const struct cli_site *site, const struct arguments *arguments)
 {
     const struct mqtt_address mqtt = fetch_mqtt(site);
 
-    if (mqtt.is_stored && site->mqtt_host[0] != '\0' && strcmp(mqtt.host, site->mqtt_host) != 0)
-        cli_error("local", 0,
-                  "warning: the stored mqtt.host %s overrides --mqtt-host %s. To use the option: "
-                  "millrace config unset mqtt.host",
-                  mqtt.host, site->mqtt_host);
-    if (mqtt.is_port_stored && site->mqtt_port != 0)
-        cli_error("local", 0,
-                  "warning: the stored mqtt.port overrides --mqtt-port. To use the option: "
-                  "millrace config unset mqtt.port");
     if (mqtt.has_port && !text_starts_with(mqtt.host, "127.") && strcmp(mqtt.host, "::1") != 0)
         cli_error("local", 0,
                   "warning: MQTT is open to the network at %s. Unless you set access.required, "
@@ -563,6 +561,19 @@ static void warn_of_mqtt(const struct cli_site *site)
                   mqtt.host,
                   mqtt.is_stored ? "millrace config unset mqtt.host"
                                  : "millrace local down, then up --mqtt-host 127.0.0.1");
+    if (mqtt.is_stored && arguments->mqtt_host != NULL &&
+        strcmp(mqtt.host, arguments->mqtt_host) != 0)
+        return cli_error("local", CLI_FAILED,
+                         "the nodes are up, but the stored mqtt.host %s overrides --mqtt-host %s. "
+                         "To use the option: "
+                         "millrace config unset mqtt.host",
+                         mqtt.host, arguments->mqtt_host);
+    if (mqtt.is_port_stored && arguments->mqtt_port != 0)
+        return cli_error(
+            "local", CLI_FAILED,
+            "the nodes are up, but the stored mqtt.port overrides --mqtt-port. To use the option: "
+            "millrace config unset mqtt.port");
+    return CLI_OK;
 }
 
 static int up(struct cli_site *site, const struct arguments *arguments)
@@ -577,10 +588,10 @@ static int up(struct cli_site *site, const struct arguments *arguments)
         if (err != ERR_OK && err != ERR_BUSY)
             code = fail();
         if (err == ERR_BUSY && cli_site_has_old_settings(site, i))
-            cli_error("local", 0,
-                      "warning: node %u was started before settings.yaml changed; run millrace "
-                      "local down first",
-                      (unsigned)i);
+            code = cli_error("local", CLI_FAILED,
+                             "node %u was started before settings.yaml changed; run millrace "
+                             "local down first",
+                             (unsigned)i);
     }
     if (code == CLI_OK)
         code = wait_ready(site, running, arguments->timeout_s);
@@ -593,8 +604,8 @@ static int up(struct cli_site *site, const struct arguments *arguments)
                plural_either(site->shards, "shard has", "shards have").text);
     print_status(site, arguments->json);
     fflush(stdout);
-    warn_of_mqtt(site);
-    return arguments->foreground ? stay(site, arguments->timeout_s) : CLI_OK;
+    code = check_mqtt(site, arguments);
+    return code == CLI_OK && arguments->foreground ? stay(site, arguments->timeout_s) : code;
 }
 
 /* Take the next number whose ID the site has not seen, unless with this node's address: then an

@@ -136,8 +136,8 @@ int cli_time_option(const char *command, const char *name, const char *text, int
         return cli_usage(command, "--%s %s: %s", name, text, err_detail());
     cli_time_format(*ret_ns, meant);
     if (unit != NULL)
-        cli_error(command, 0, "--%s %s is %s: did you mean %.*s%s?", name, text, meant,
-                  (int)strspn(text, "0123456789."), text, unit);
+        return cli_usage(command, "--%s %s is %s: did you mean %.*s%s? If not, write the date",
+                         name, text, meant, (int)strspn(text, "0123456789."), text, unit);
     return CLI_OK;
 }
 

@@ -208,6 +208,22 @@ static enum err plan(struct job *job)
     return err == ERR_OK ? cli_carry_documents(&job->carry, &job->state, later, &job->record) : err;
 }
 
+/* Replicas of the meta group must be equal, so this node's cannot get entries of its own. */
+static enum err check_carried(const struct job *job)
+{
+    const struct cli_carry_names *names = job->carry.names;
+
+    if (!job->options->is_replicated ||
+        names[CLI_CARRY_DROPPED].count + names[CLI_CARRY_REVOKED].count +
+                names[CLI_CARRY_RESTRICTED].count + names[CLI_CARRY_DOCUMENT].count ==
+            0)
+        return ERR_OK;
+    return err_set(ERR_INVALID,
+                   "%s has a later state of the site, whose revocations this restore would undo: "
+                   "restore all nodes with --nodes to keep them, or pass --ignore-revocations",
+                   job->later.dir);
+}
+
 /* ---- The report ------------------------------------------------------------------------------ */
 
 static void print_names(const char *what, const struct cli_carry_names *names)
@@ -266,11 +282,8 @@ static void print_result(const struct job *job)
     bool is_carried = job->later.dir[0] != '\0' && !job->options->is_replicated;
     char date[CLI_TIME_SIZE];
 
-    if (job->later.dir[0] != '\0')
-        cli_error("restore", 0,
-                  is_carried ? "%s has a later state of the site, whose revocations stay in force"
-                             : "warning: %s has a later state of the site, but only a restore with "
-                               "--nodes can keep its revocations in force",
+    if (is_carried)
+        cli_error("restore", 0, "%s has a later state of the site, whose revocations stay in force",
                   job->later.dir);
     for (size_t i = 0; i < CLI_CARRY_EFFECTS; i++)
         print_names(effects[i], &job->carry.names[i]);
@@ -302,6 +315,8 @@ enum err cli_revocations_apply(const struct cli_revocations *revocations, const 
         err = find_later(&job);
     if (err == ERR_OK && has_meta)
         err = plan(&job);
+    if (err == ERR_OK)
+        err = check_carried(&job);
     if (err == ERR_OK && job.carry.entries.size > 0 && !revocations->is_replicated)
         err = cli_copy_log_append(revocations->copy, dir, job.state.end,
                                   bytes_slice(&job.carry.entries));

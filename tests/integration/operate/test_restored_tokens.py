@@ -6,7 +6,7 @@ import re
 
 import pytest
 
-from harness import millrace, must, wait_until
+from harness import millrace, must, wait_success, wait_until
 from harness.machines import Machines
 
 
@@ -73,3 +73,17 @@ def test_root_finds_the_revocations_in_the_old_directory_of_the_node_s_user(tmp_
         os.chown(new, user, user)
         result = millrace("restore", "--id", 1, "--cluster", "q", "--nodes", 1, tmp_path / "monday", new)
         assert must(result) and expected in result.stderr, result
+
+
+def test_a_restore_of_one_replica_does_not_undo_a_revocation_unasked(make_cluster, tmp_path):
+    cluster = make_cluster(shards=1).start()
+    first = cluster.nodes[0]
+    wait_success(lambda: first.run("token", "add", "stolen", "--role", "writer"))
+    must(first.run("backup", first.dir, tmp_path / "monday"))
+    must(first.run("role", "drop", "stolen"))
+    assert first.stop() == 0
+    first.dir.rename(tmp_path / "old")
+    restore = "restore", "--id", 1, "--cluster", "q", tmp_path / "monday", tmp_path / "new"
+    result = millrace(*restore)
+    assert result.returncode != 0 and "whose revocations this restore would undo" in result.stderr, result
+    must(millrace(*restore, "--ignore-revocations"))

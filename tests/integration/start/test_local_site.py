@@ -55,6 +55,11 @@ def test_only_mqtt_opens_to_the_network_until_it_is_closed_again(site):
 
 
 def test_stored_settings_need_no_socket_or_force_and_survive_a_restart(site):
+    def refused(*options):
+        result = site.local("up", *options)
+        assert result.returncode == 1, result
+        return result.stderr
+
     must(site.create("--mqtt-port", site.mqtt))
     must(site.run("config", "set", "mqtt.database=plant", 'mqtt.rules=[{topic: "rooms/{room}", table: climate}]'))
     must(site.local("down"))
@@ -68,10 +73,12 @@ def test_stored_settings_need_no_socket_or_force_and_survive_a_restart(site):
     assert f"mqtt 0.0.0.0:{site.mqtt}" in must(site.local("status"))
     assert json.loads(must(site.local("status", "--json")))["mqtt_host"] == "0.0.0.0"
     must(site.local("down"))
-    warning = site.local("up", "--mqtt-host", "127.0.0.1").stderr
+    warning = refused("--mqtt-host", "127.0.0.1")
     assert is_open(site.mqtt) and "at 0.0.0.0. " in warning and "config unset mqtt.host" in warning
     must(site.run("config", "set", "mqtt.host=127.0.0.3"))
-    assert "127.0.0.3 overrides --mqtt-host 127.0.0.1" in site.local("up").stderr
+    assert "127.0.0.3 overrides --mqtt-host 127.0.0.1" in refused("--mqtt-host", "127.0.0.1")
+    assert "local down first" in refused("--workers", 2)
+    assert site.local("up").stderr == ""
 
 
 def test_an_error_in_the_settings_names_the_file_that_the_user_edits(site):
