@@ -318,6 +318,8 @@ int main(int argc, char **argv)
         fprintf(stderr, "millraced: %s\n", err_detail());
         return EXIT_USAGE;
     }
+    if (options.databases.retention_is_ambiguous)
+        fprintf(stderr, "millraced: warning: no database can be created: " OPTIONS_AMBIGUOUS "\n");
     if (options.tls.ignored[0] != '\0')
         fprintf(stderr,
                 "millraced: warning: a managed node ignores %s in %s; " OPTIONS_OWN_CERTIFICATE

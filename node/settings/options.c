@@ -71,7 +71,9 @@ static enum err set_one(struct options_source *source, const char *path, size_t 
     enum err err;
 
     if (setting != NULL) {
-        err = setting_parse(setting, source->options, text, strlen(text));
+        err = setting_check_new(setting, slice_from_text(text));
+        if (err == ERR_OK)
+            err = setting_parse(setting, source->options, text, strlen(text));
         if (err != ERR_OK)
             return err_wrap(err, "%s", source->name);
         source->given[setting - settings] = true;

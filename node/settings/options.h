@@ -200,6 +200,7 @@ struct options {
     struct {
         bool auto_create;
         uint64_t retention_ms; /* For databases that are made by their first write; 0: forever. */
+        bool retention_is_ambiguous;    /* It was written as 6m, so no database gets it. */
         uint64_t rejected_retention_ms; /* For a new policy of dead letters. */
         enum encoding encoding;
     } databases;
@@ -250,6 +251,8 @@ struct options {
     enum log_level log_level;
 };
 
+#define OPTIONS_AMBIGUOUS \
+    "the m in databases.retention could mean minutes or months: write min, or days such as 180d"
 #define OPTIONS_OWN_CERTIFICATE                                                                \
     "to serve a certificate of your own, store it with its key as a secret, and name that in " \
     "tls.server_cert"

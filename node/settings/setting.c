@@ -164,8 +164,8 @@ const struct setting settings[] = {
     {"databases.auto_create", SETTING_SWITCH, AT(databases.auto_create), 0, 0, "true", NULL,
      "Create a database on the first write to it. If false, such a write is rejected."},
     {"databases.retention", SETTING_AGE, AT(databases.retention_ms), 0, 36500 * DAY, "0", NULL,
-     "Retention period of databases that are created without one. 0 keeps rows forever. Use "
-     "millrace db alter to change an existing database."},
+     "Retention period of databases that are created without one. 0 keeps rows forever. Below an "
+     "hour, write min instead of m. Use millrace db alter to change an existing database."},
     {"databases.rejected_retention", SETTING_AGE, AT(databases.rejected_retention_ms), 60000,
      36500 * DAY, "7d", NULL,
      "How long a database keeps rejected MQTT and CoAP messages. It applies when the first one "
@@ -632,6 +632,31 @@ static enum err parse_word(const struct setting *setting, void *base, const char
     return refuse(setting, text, size);
 }
 
+static bool is_retention(const struct setting *setting)
+{
+    return setting->kind == SETTING_AGE && (setting->offset == AT(databases.retention_ms) ||
+                                            setting->offset == AT(databases.rejected_retention_ms));
+}
+
+enum err setting_check_new(const struct setting *setting, struct slice text)
+{
+    if (is_retention(setting) && amount_check_retention(text) != ERR_OK)
+        return err_wrap(ERR_INVALID, "%s", setting->path);
+    return ERR_OK;
+}
+
+/* Kept messages have a size limit, so they can do without an ambiguous period. Rows cannot. */
+static void note_ambiguity(const struct setting *setting, struct options *options,
+                           struct slice text)
+{
+    bool is_ambiguous = amount_check_retention(text) != ERR_OK;
+
+    if (setting->offset == AT(databases.retention_ms))
+        options->databases.retention_is_ambiguous = is_ambiguous;
+    else if (is_ambiguous)
+        options->databases.rejected_retention_ms = 0;
+}
+
 enum err setting_parse(const struct setting *setting, void *base, const char *text, size_t size)
 {
     uint64_t value = 0;
@@ -649,6 +674,8 @@ enum err setting_parse(const struct setting *setting, void *base, const char *te
         err = parse_number(setting, text, size, &value);
         if (err == ERR_OK)
             store_number(setting, base, value);
+        if (err == ERR_OK && is_retention(setting))
+            note_ambiguity(setting, base, (struct slice){text, size});
         return err;
     }
 }
@@ -666,7 +693,8 @@ static void format_number(const struct setting *setting, uint64_t value, char *o
     }
     while (value % unit->scale != 0)
         unit++; /* The loop ends, since the last unit has scale 1. */
-    (void)snprintf(out, room, "%" PRIu64 "%s", value / unit->scale, unit->name);
+    (void)snprintf(out, room, "%" PRIu64 "%s", value / unit->scale,
+                   is_retention(setting) && strcmp(unit->name, "m") == 0 ? "min" : unit->name);
 }
 
 void setting_format(const struct setting *setting, const void *base, char *out, size_t room)
@@ -676,6 +704,12 @@ void setting_format(const struct setting *setting, const void *base, char *out, 
 
     if (setting_is_text(setting->kind)) {
         (void)snprintf(out, room, "%s", field);
+        return;
+    }
+    /* It must stay ambiguous, or millrace config adopt would store it as minutes. */
+    if (setting->kind == SETTING_AGE && setting->offset == AT(databases.retention_ms) &&
+        ((const struct options *)base)->databases.retention_is_ambiguous) {
+        (void)snprintf(out, room, "%" PRIu64 "m", *(const uint64_t *)(const void *)field / 60000);
         return;
     }
     switch (setting->kind) {

@@ -22,6 +22,7 @@
 
 #include "storage/base/attrs.h"
 #include "storage/base/err.h"
+#include "storage/base/slice.h"
 
 enum setting_kind {
     SETTING_COUNT,  /* uint32_t */
@@ -89,6 +90,11 @@ const char *setting_suggest(const char *path);
  */
 MUST_CHECK enum err setting_parse(const struct setting *setting, void *base, const char *text,
                                   size_t size);
+
+/** Refuse a new value that setting_parse() reads only so that existing files and stored settings
+ * open: a retention period that fails amount_check_retention(). Such a value never expires a row.
+ * ERR_INVALID. */
+MUST_CHECK enum err setting_check_new(const struct setting *setting, struct slice text);
 
 /** Format the member's value in the form that setting_parse() reads. Texts have no quotes. */
 void setting_format(const struct setting *setting, const void *base, char *out, size_t room);

@@ -132,6 +132,18 @@ enum err amount_duration_option(const char *text, int64_t bare_ns, int64_t *ret_
     return ERR_OK;
 }
 
+enum err amount_check_retention(struct slice text)
+{
+    const char *at = text.data, *end = text.data + text.size;
+    struct part part;
+
+    if (!take_part(&at, end, &part) || at != end || !slice_is(part.word, "m") || part.too_large ||
+        part.whole == 0 || part.whole >= 60)
+        return ERR_OK;
+    return err_set(ERR_INVALID, "m could mean minutes or months: write %.*sin, or days such as %dd",
+                   (int)(part.word.data + 1 - text.data), text.data, (int)part.whole * 31);
+}
+
 enum err amount_size(const char *text, uint64_t *ret_bytes)
 {
     bool whole = strchr(text, '.') == NULL;

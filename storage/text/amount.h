@@ -24,6 +24,9 @@ MUST_CHECK enum err amount_duration(const char *text, int64_t *ret_ns);
 /** Read the value of a command line option. It may also be a number alone, which counts in units of
  * `bare_ns`. With a `bare_ns` of 0, this is amount_duration(). */
 MUST_CHECK enum err amount_duration_option(const char *text, int64_t bare_ns, int64_t *ret_ns);
+/** Refuse a retention period such as 6m, which is as likely to mean months, and would then erase
+ * nearly all rows. That is a number below 60 with the unit m alone. Any other text passes. */
+MUST_CHECK enum err amount_check_retention(struct slice text);
 /** Read a size of at most 63 bits. A whole number without a unit is bytes. */
 MUST_CHECK enum err amount_size(const char *text, uint64_t *ret_bytes);
 

@@ -428,7 +428,7 @@ def test_no_retention_policy_is_left_out(db, lake):
     name = lake.database
     db.write_lines("t,site=a v=1 1")
     lake.export()
-    db.query(f"CREATE RETENTION POLICY archive ON {name} DURATION INF; SELECT v INTO archive.old FROM t")
+    db.query(f"CREATE RETENTION POLICY archive ON {name} DURATION INF; SELECT v INTO archive.old FROM t GROUP BY *")
     db.write_lines("t,site=a v=2 2")
     for tables in [], ["--table", "t", "--table", "old"]:
         assert f"--db {name}/autogen (the default), --db {name}/archive" in lake.export(*tables, code=1)

@@ -16,6 +16,7 @@
 #include "client/lib/client_policy.h"
 #include "storage/base/clk.h"
 #include "storage/base/err.h"
+#include "storage/text/amount.h"
 #include "storage/text/plural.h"
 #include "storage/text/quote.h"
 
@@ -33,8 +34,8 @@ static const char usage[] =
     "  --yes                     alter, drop: do not ask for confirmation; discard unread rows\n"
     "  --json                    list: print a JSON array\n"
     "\n"
-    "DURATION  12h, 30d, 52w; at least one minute. Rows expire one time window at a time, up to\n"
-    "          1/24 of the duration late.\n"
+    "DURATION  30min, 12h, 30d, 52w; at least one minute. Rows expire one time window at a time,\n"
+    "          up to 1/24 of the duration late.\n"
     "SIZE      512MiB, 10GiB. SIZE and N are divided among the shards.\n"
     "NAME      DATABASE/POLICY, or a database name alone for its default retention policy.\n"
     "\n"
@@ -66,15 +67,15 @@ struct arguments {
 
 /* ---- Printing ------------------------------------------------------------------------------ */
 
-/* Format a duration as "3m", or in words as "3 minutes", which nobody mistakes for months. */
+/* Format a duration as "3min", which --retention accepts, or in words as "3 minutes". */
 static void format_duration(uint64_t ns, bool words, char out[TEXT_SIZE])
 {
     static const struct {
         const char *name, *word;
         uint64_t ns;
-    } units[] = {{"d", " day", 86400 * NS_PER_S}, {"h", " hour", 3600 * NS_PER_S},
-                 {"m", " minute", 60 * NS_PER_S}, {"s", " second", NS_PER_S},
-                 {"ms", " millisecond", 1000000}, {"us", " microsecond", 1000},
+    } units[] = {{"d", " day", 86400 * NS_PER_S},   {"h", " hour", 3600 * NS_PER_S},
+                 {"min", " minute", 60 * NS_PER_S}, {"s", " second", NS_PER_S},
+                 {"ms", " millisecond", 1000000},   {"us", " microsecond", 1000},
                  {"ns", " nanosecond", 1}};
     size_t unit = 0;
 
@@ -562,6 +563,8 @@ static int parse_retention(const struct cli_option *option, char *value)
 
     if (strcmp(value, "0") != 0 && !cli_time_parse_duration(value, &ns))
         return cli_usage("db", "--retention %s: %s; or 0", value, err_detail());
+    if (amount_check_retention(slice_from_text(value)) != ERR_OK)
+        return cli_option_refuse(option, value, err_detail());
     *retention_ns = (uint64_t)ns;
     return CLI_OK;
 }

@@ -81,7 +81,7 @@ class Deaths:
 def load_and_drop(deaths, run):
     """A load into a database of its own; then the rows of an earlier one go, or some of them."""
     database = f"run{run}"
-    deaths.command("db", "create", database, "--retention", "2m")
+    deaths.command("db", "create", database, "--retention", "2min")
     load = deaths.cluster.load("--db", database, "--duration", "8", "--series", "500", "--batch",
                                "250", "--rate", "10000", "--verify")
     output = deaths.during(load)

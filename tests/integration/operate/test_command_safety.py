@@ -65,6 +65,15 @@ def test_an_option_overrides_the_environment_and_the_configuration(site, tmp_pat
         assert result.stdout == ROW, result
 
 
+def test_a_retention_that_could_be_months_is_refused(site, tmp_path):
+    for result in (command(site, "db", "alter", "default", "--retention", "12m", "--yes"),
+                   site.nodes[0].run("config", "set", "databases.retention=12m"),
+                   run(BIN / "millraced", "--dev", tmp_path, "--check", "--set", "databases.retention=12m")):
+        assert result.returncode != 0 and "write 12min, or days" in result.stderr
+    assert command(site, "db", "create", "brief", "--retention", "12min").returncode == 0
+    assert "12min" in command(site, "db", "list").stdout
+
+
 def test_role_set_warns_of_a_database_that_does_not_exist(site):
     result = command(site, "role", "set", "lathe", "writer", "--db", "default", "--db", "a,b", "--db", "shop")
     several, typo = result.stderr.splitlines()
@@ -116,7 +125,7 @@ def test_local_up_takes_authentication_from_its_settings_and_notices_changes(tmp
     finally:
         millrace("local", "down", "--dir", tmp_path)
         release_ports(base)
-    assert [result.returncode for result in results] == [0, 0, 0], results
+    assert [result.returncode for result in results] == [0, 0, 1], results
     assert ["settings.yaml changed" in result.stderr for result in results] == [False, False, True]
 
 

@@ -52,6 +52,8 @@ def test_an_amount_without_a_sign_deletes_nothing(site):
     for amount in ("1h", "5m", "30days", "2w", "1h30m"):
         result = site.run(*delete, "--from", amount)
         assert result.returncode == 2 and f"did you mean -{amount}?" in result.stderr, result
+    result = site.run(*delete, "--from", "1700000100ms")
+    assert result.returncode == 2 and "did you mean 1700000100s?" in result.stderr, result
     assert site.run(*delete, "--from", "0s", "--to", "0s").returncode == 1
     said = site.run(*delete, "--from", "1700000100s")
     assert said.stdout == "" and "from 2023-11-14T22:15:00Z to the end" in said.stderr, said
@@ -60,7 +62,7 @@ def test_an_amount_without_a_sign_deletes_nothing(site):
 
 @pytest.mark.parametrize("name, line, words", [
     ("one", "delete --db one --table pump --to -1h", "from the beginning to "),
-    ("two", "db alter two --retention 3m", "3 minutes (was: 36500 days)"),
+    ("two", "db alter two --retention 3min", "3 minutes (was: 36500 days)"),
     ("three", "db drop three", "all its rows")])
 def test_a_person_is_told_what_will_be_deleted_and_prompted(site, name, line, words):
     def state():

@@ -121,7 +121,7 @@ def test_the_status_names_a_missing_role_and_a_dropped_database(make_cluster, tm
 
 @pytest.mark.extra
 def test_a_first_value_beyond_the_retention_is_no_error(site, tmp_path):
-    must(site.run("db", "create", "brief", "--retention", "10m"))
+    must(site.run("db", "create", "brief", "--retention", "10min"))
     with Server(tmp_path / "server") as server:
         line = Collection(site, server, "brief", database="brief", repeat="1s", paths=["Plant/Line/Setpoint"])
         with line.gateway() as gateway:

@@ -97,6 +97,8 @@ static bool is_untouched(size_t start, size_t end)
 
 static void expect_only_touched(const struct setting *setting, size_t width)
 {
+    if (setting->offset == offsetof(struct options, databases.retention_ms))
+        width += sizeof(bool); /* retention_is_ambiguous follows it. */
     cr_assert(is_untouched(0, setting->offset), "%s: before its field", setting->path);
     cr_assert(is_untouched(setting->offset + width, sizeof room.bytes), "%s: after its field",
               setting->path);
@@ -144,6 +146,7 @@ static void expect_back(const struct setting *setting, uint64_t value)
 
     memset(room.bytes, FILLER, sizeof room.bytes);
     memcpy(room.bytes + setting->offset, &value, width_of(setting->kind)); /* Little-endian. */
+    room.options.databases.retention_is_ambiguous = false;
     setting_format(setting, &room.options, text, sizeof text);
     cr_assert_eq(parse(setting, text, strlen(text)), ERR_OK, "%s", err_detail());
     cr_assert_eq(number_in(setting), value, "%s: %" PRIu64 " as %s", setting->path, value, text);

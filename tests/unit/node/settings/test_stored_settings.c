@@ -34,6 +34,34 @@ Test(stored_settings, a_stored_value_overrides_the_own_one_unless_that_is_strict
                  UINT64_C(1) << stored_settings_find(slice_from_text("mqtt.port")));
 }
 
+Test(stored_settings, a_retention_that_could_be_months_opens_but_is_not_stored_again)
+{
+    static const char *const clear[] = {"6min", "60m", "1h6m", "360s", "0"};
+    struct bytes shown = {0};
+    char text[64];
+
+    load(BASE "databases: {retention: 6m, rejected_retention: 3m}\n");
+    cr_assert(own.databases.retention_is_ambiguous && own.databases.rejected_retention_ms == 0);
+    for (size_t i = 0; i < sizeof clear / sizeof *clear; i++) {
+        (void)snprintf(text, sizeof text, "databases.retention: %s", clear[i]);
+        cr_assert_eq(stored_settings_check_new(slice_from_text(text)), ERR_OK, "%s", text);
+        cr_assert_eq(apply(text), ERR_OK);
+        cr_assert_not(effective.databases.retention_is_ambiguous, "%s", text);
+    }
+    cr_assert_eq(apply("databases.retention: 59m"), ERR_OK);
+    stored_settings_format(
+        &effective, (uint32_t)stored_settings_find(slice_from_text("databases.retention")), &shown);
+    cr_assert(slice_is(bytes_slice(&shown), "59m"));
+    bytes_fini(&shown);
+    cr_assert_eq(stored_settings_check_new(slice_from_text("databases.retention: 12m")),
+                 ERR_INVALID);
+    cr_assert_str_eq(err_detail(), "databases.retention: m could mean minutes or months: write "
+                                   "12min, or days such as 372d");
+    cr_assert_eq(stored_settings_check_new(slice_from_text("databases: {rejected_retention: 3 m}")),
+                 ERR_INVALID);
+    cr_assert_eq(stored_settings_check_new(slice_from_text("fleet.patience: 5m")), ERR_OK);
+}
+
 Test(stored_settings, alertmanager_is_replaced_as_a_whole)
 {
     load(BASE "alertmanager: {urls: 'http://a', user: u, password_file: /p, timeout: 1s}\n");

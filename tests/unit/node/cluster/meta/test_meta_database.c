@@ -49,6 +49,20 @@ Test(meta_database, a_database_is_made_altered_dropped_and_made_again)
     close_meta();
 }
 
+Test(meta_database, no_database_gets_a_retention_that_could_be_months)
+{
+    open_meta();
+    node.options.databases.retention_ms = 360000;
+    node.options.databases.retention_is_ambiguous = true;
+    declare("db", "a", FIELD_INT);
+    cr_assert_eq(last_code, ERR_NOT_FOUND);
+    database(&(struct message_database){.op = DATABASE_CREATE, .name = {"db", 2}});
+    cr_assert_eq(last_code, ERR_NOT_FOUND);
+    change(DATABASE_CREATE, "db", HOUR_NS);
+    cr_assert_eq(last_info.retention_ns, HOUR_NS);
+    close_meta();
+}
+
 Test(meta_database, a_database_that_a_write_makes_has_the_retention_of_the_settings)
 {
     open_meta();
