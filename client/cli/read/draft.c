@@ -284,7 +284,7 @@ static void count_value(const struct draft *draft, struct known_column *column,
         column->vote = same != NULL ? same->vote : column->vote;
         column->typed |= same != NULL ? same->typed : 0;
     }
-    if (value.form == DRAFT_TYPED) {
+    if (value.type != 0) {
         column->typed |= (uint8_t)(1U << value.type);
         return;
     }
@@ -399,8 +399,7 @@ static enum err add_field(struct draft *draft, struct slice name, struct known_c
         err = known_find(&draft->known, draft->row.table, name, &column);
     if (err != ERR_OK)
         return err;
-    if (!is_stated)
-        count_value(draft, column, (struct draft_value){.text = text, .form = value.form});
+    count_value(draft, column, (struct draft_value){text, value.form, value.type});
     if (draft->only_counts)
         return ERR_OK;
     if (!is_stated) {
@@ -764,6 +763,26 @@ static enum err settle_types(struct draft *draft)
     return err;
 }
 
+/* Read the values whose types the file states. They then have to fit their fields like those of a
+ * typed row. An invalid one stays as it is, and is reported with the others. */
+static enum err read_stated(struct draft *draft)
+{
+    for (uint32_t i = 0; i < draft->row.field_count; i++) {
+        struct line_field *field = &draft->row.fields[i];
+        struct draft_slot *slot = &draft->slots[i];
+        enum err err = slot->is_stated ? read_value(draft, i) : ERR_OK;
+
+        if (err != ERR_OK && err != ERR_INVALID)
+            return err;
+        if (!slot->is_stated || !slot->is_read)
+            continue;
+        *slot = (struct draft_slot){slot->column, DRAFT_TYPED, .own_type = (uint8_t)field->type,
+                                    .is_read = slot->column->type == field->type};
+        field->type = known_type(slot->column);
+    }
+    return ERR_OK;
+}
+
 /* Convert all values, and take those out of the row that cannot be stored. */
 static enum err read_values(struct draft *draft)
 {
@@ -816,8 +835,10 @@ static void count_row(struct draft *draft, struct repeats_result repeat)
 static enum err store(struct draft *draft)
 {
     struct repeats_result repeat;
-    enum err err = read_values(draft);
+    enum err err = read_stated(draft);
 
+    if (err == ERR_OK)
+        err = read_values(draft);
     if (err != ERR_OK || draft->row.field_count == 0)
         return err;
     err = draft_repeat_check(draft, &repeat);
@@ -879,7 +900,7 @@ static enum err add_typed(struct draft *draft, const struct line_field *field)
 
     if (err != ERR_OK)
         return err;
-    count_value(draft, column, (struct draft_value){.form = DRAFT_TYPED, .type = field->type});
+    count_value(draft, column, (struct draft_value){.type = field->type});
     if (draft->only_counts)
         return ERR_OK;
     if (column->piece != draft->piece)

@@ -3,9 +3,9 @@
  *
  *     draft_begin()  draft_time()  draft_tag(), draft_field(), draft_column() ...  draft_end()
  *
- * Most files state neither types nor tags. A value has the type that its file states, or else that
- * of the table's field. A new field gets its type (vote.h) from the values that the surveys saw
- * (intake.h). A column is a tag if its file, --tags or the table says so.
+ * Most files state neither types nor tags. A value is read as the type that its file states, and
+ * stored as that of the table's field. A new field gets its type (known.h) from the values that the
+ * surveys saw (intake.h). A column is a tag if its file, --tags or the table says so.
  * A value that does not fit its type (field_fit.h) *spills* into the field NAME_TYPE.
  * A row that exceeds the limits of a write reaches the sink in several pieces with the same tags
  * and time, which the site merges again.
@@ -61,7 +61,7 @@ enum draft_form {
     DRAFT_QUOTED,  /* JSON: a string. */
     DRAFT_BARE,    /* JSON: a number or a boolean. */
     DRAFT_INTEGER, /* JSON as we export it: a number without a point. */
-    DRAFT_TYPED,   /* A value of draft_typed_row(), which is no text any more. */
+    DRAFT_TYPED,   /* A value of a stated type, which is no text any more. */
 };
 
 struct draft_value {
@@ -188,7 +188,7 @@ struct draft {
     struct draft_slot {
         struct known_column *column;
         enum draft_form form;
-        bool is_stated;       /* The type is that of the file, whatever the table has. */
+        bool is_stated;       /* It has yet to be read as the type that the file states. */
         bool is_read;         /* The value has been converted. */
         uint8_t own_type;     /* For DRAFT_TYPED: the type of `bits` until the value is read. */
         uint8_t spills;       /* How often its name has been extended. */

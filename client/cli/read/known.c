@@ -113,8 +113,7 @@ const struct known_column *known_find_same(const struct known *other,
 
 enum field_type known_type(const struct known_column *column)
 {
-    enum field_type voted;
-    unsigned types;
+    enum field_type voted, stated;
 
     if (column->type != 0)
         return column->type;
@@ -122,6 +121,6 @@ enum field_type known_type(const struct known_column *column)
     if (column->typed == 0)
         return voted;
     /* The types are numbered in the order of their precedence. */
-    types = column->typed | (voted != 0 ? 1U << voted : 0);
-    return (enum field_type)__builtin_ctz(types);
+    stated = (enum field_type)__builtin_ctz(column->typed);
+    return field_type_is_number(stated) && voted == FIELD_FLOAT ? voted : stated;
 }

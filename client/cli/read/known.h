@@ -19,7 +19,7 @@ struct known_column {
     uint32_t next;    /* The column that was looked up after this one, which will likely recur. */
     struct vote vote; /* The values that were seen while it had no type, or was a string. */
     enum { KNOWN_UNSOUGHT, KNOWN_PARTLY, KNOWN_WHOLLY } counted; /* By the survey of all files. */
-    uint8_t typed;        /* A bit for the type of each value of a typed row (draft_typed_row()). */
+    uint8_t typed;        /* A bit for each type that a file has stated for one of its values. */
     enum field_type type; /* The type of the table's field, or 0 until the site has been queried. */
     /* The table has a tag of this name. In the entry with an empty name, it means that the table's
      * tags have been fetched. */
@@ -66,7 +66,7 @@ static inline uint64_t known_number(const struct known *known, const struct know
 }
 
 /** The type that the field has, or should get by its values. It is 0 if none has shown one. Among
- * typed values, a float beats an integer, a number a boolean, and any of them a string. */
+ * stated types, a float beats an integer, a number a boolean, and any of them a string. */
 enum field_type known_type(const struct known_column *column);
 
 #endif

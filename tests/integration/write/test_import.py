@@ -340,6 +340,15 @@ def test_a_dump_keeps_the_values_of_a_field_whose_type_has_changed(site, tmp_pat
         "tank v=21.5 2", "tank v_integer=9007199254740993i 3"]
 
 
+def test_stated_types_of_csv_follow_the_same_rule(site, tmp_path):
+    ok(site, "write", "--db", "stated", data="t n=1i 1\n")
+    files = [tmp_path / "1.csv", tmp_path / "2.csv"]
+    files[0].write_text(f"time,v:integer,n:float\n{NOON},20,2\n")
+    files[1].write_text(f"time,v:float,n:float\n{NOON + 1},21.5,2.5\n")
+    ok(site, "import", "--db", "stated", "--table", "t", *files)
+    assert fields(site, "stated") == ["n=1i", "n=2i,v=20", "n_float=2.5,v=21.5"]
+
+
 def test_each_policy_of_a_dump_has_its_own_types(site):
     ok(site, "import", data=dump(("own", "autogen"), ("own", "words")).replace("v=1", 'v="x"'))
     assert stored(site, "own/autogen") == ["t v=0 1000"] and stored(site, "own/words") == ['t v="x" 1000']
