@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "client/cli/data/cli_columns.h"
 #include "client/common/formats/field_fit.h"
 #include "client/common/formats/line_text.h"
 #include "client/lib/query.h"
@@ -400,6 +401,29 @@ static void add_series(struct group *group, uint32_t series, const struct key_pa
     }
 }
 
+/* A node refuses a condition that seems to be a slip, such as one on Host if the table has host.
+ * Returns ERR_OK if one of these tags is indeed new, since the site then has none of the series. */
+static enum err check_refusal(struct millrace *m, const struct millrace_query *query)
+{
+    struct bytes tags = {0};
+    struct err_note refusal;
+    size_t found = 0;
+    enum err err;
+
+    err_save(&refusal, err_set(ERR_INVALID, "%s", millrace_last_error(m)));
+    err = cli_columns_tags(m, query->timeout_ms, slice_from_text(query->table), &tags);
+    for (struct reader reader = reader_on(bytes_text(&tags).data, tags.size);
+         err == ERR_OK && reader_left(&reader) > 0;) {
+        struct slice tag;
+
+        tag.data = reader_string(&reader, tags.size, &tag.size);
+        for (size_t i = 0; i < query->where_count; i++)
+            found += slice_is(tag, query->where[i].tag);
+    }
+    bytes_fini(&tags);
+    return err == ERR_OK && found == query->where_count ? err_restore(&refusal) : err;
+}
+
 static enum err scan_group(struct group *group, struct millrace *m, uint32_t timeout_ms)
 {
     struct millrace_condition where[CONDITIONS_MAX];
@@ -424,6 +448,8 @@ static enum err scan_group(struct group *group, struct millrace *m, uint32_t tim
     code = millrace_scan(m, &query, compare_part, group);
     if (group->failure.code != ERR_OK)
         return err_restore(&group->failure);
+    if (code == MILLRACE_INVALID)
+        return check_refusal(m, &query);
     return code == MILLRACE_OK || code == MILLRACE_NOT_FOUND
                ? ERR_OK
                : err_set((enum err)code, "%s", millrace_last_error(m));

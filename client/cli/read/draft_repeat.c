@@ -10,8 +10,8 @@ static struct repeats *repeats_of(struct draft *draft)
     return draft->surveying ? &draft->surveyed : &draft->repeats;
 }
 
-/* The rows of a single dump are compared only to be counted. That is not worth a cache miss for each
- * row once the count has become inexact. */
+/* The rows of a single dump are compared only to be counted. That is not worth a cache miss for
+ * each row once the count has become inexact. */
 static bool is_pointless(struct draft *draft)
 {
     return repeats_of(draft)->has_forgotten && draft->may_replace && draft->lines_before == 0 &&

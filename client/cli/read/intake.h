@@ -170,7 +170,7 @@ MUST_CHECK enum err intake_take(struct intake *intake, enum intake_step step,
  * different destinations share neither types nor series. */
 void intake_set_scope(struct intake *intake, uint64_t scope);
 
-/** For the sink: the line of the row, and whether earlier rows had a value in each of its places. */
+/** For the sink: the line of the row, and whether each of its values has met an earlier one. */
 uint64_t intake_line(const struct intake *intake);
 bool intake_is_repeat(const struct intake *intake);
 /** For the sink: whether it has taken a row of the same series in its previous call. */

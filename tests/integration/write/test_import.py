@@ -287,7 +287,10 @@ def test_only_replace_changes_a_stored_value(site, tmp_path, form, piped):
 def test_values_of_each_type_are_compared_in_their_own_series(site):
     line = 't,a=1,b=Köln\\ (2) f=1,i=-2i,u=3u,b=true,s="x" 5\n'
     ok(site, "import", "--db", "typed", data=line + 't,a=1 f=9,s="" 5\nt f=8 5\n')
-    ok(site, "import", "--db", "typed", data=line.replace("f=1", "new=4,f=1i") + 't,a=1 s="" 5\nt,a=2 f=7 5\nt f=8 5\n')
+    ok(site, "import", "--db", "typed",
+       data=line.replace("f=1", "new=4,f=1i") + 't,a=1 s="" 5\nt,a=2 f=7 5\nt f=8 5\n')
+    for tag in "A", "f":  # A query would take these names for slips.
+        ok(site, "import", "--db", "typed", data=f"t,{tag}=1 f=6 5\n")
     for old, new in ("f=1", "f=1.5"), ("-2i", "2i"), ("3u", "4u"), ("true", "false"), ('"x"', '""'):
         result = site.run("import", "--db", "typed", data=line.replace(old, new))
         assert result.returncode == 2 and "at least 1 stored value," in result.stderr, result.stderr
