@@ -163,7 +163,9 @@ def test_lines_appear_as_metrics(site):
     assert read(site, "lines", named("go_threads")) == [(labels("go_threads", at="ä"), ONE)]
     assert read(site, "lines", named("fast"), start=-1, end=1) == [(labels("fast"), [(-1, bits(1)), (1, bits(3))])]
     assert read(site, "lines", named("fast"), start=2, end=1) == []
-    assert read(site, "lines", named("a_b")) == [(labels("a_b", s="1"), ONE), (labels("a_b", s="2"), ONE)]
+    assert read(site, "lines", named("a_b"), ("s", "=", "2")) == [(labels("a_b", s="2"), ONE)]
+    with pytest.raises(AssertionError, match="several fields have one metric name"):
+        read(site, "lines", named("a_b"))
     assert read(site, "lines", ("__table__", "=", "a"), ("__field__", "=", "b"))[0][1] == [(1, bits(2))]
 
 
