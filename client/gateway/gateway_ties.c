@@ -71,8 +71,9 @@ static enum err read_series(void *ctx, const struct query *query,
     if (ties->client == NULL)
         err = local_site_open(ties->site, &options, &ties->client);
     if (err == ERR_OK)
-        err = query_fetch(&(struct query_requester){.m = ties->client, .timeout_ms = TIMEOUT_MS},
-                          query, &ties->result);
+        err = query_fetch_verbatim(
+            &(struct query_requester){.m = ties->client, .timeout_ms = TIMEOUT_MS}, query,
+            &ties->result);
     *ret_columns = &ties->result.columns;
     if (err == ERR_OK || err == ERR_NOT_FOUND)
         return err;

@@ -5,9 +5,11 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "client/common/protocol/verbatim.h"
 #include "client/lib/call.h"
 #include "client/lib/client.h"
 #include "client/lib/query_first.h"
+#include "storage/base/check.h"
 #include "storage/base/clk.h"
 #include "storage/text/epoch.h"
 
@@ -263,6 +265,16 @@ enum err query_fetch(struct query_requester *requester, const struct query *quer
     if (err == ERR_TIMEOUT && !first)
         return err_wrap(err, "the last request within %u ms", timeout_ms);
     return err == ERR_OK ? result_order(result, query->fields, query->field_count, 0) : err;
+}
+
+enum err query_fetch_verbatim(struct query_requester *requester, const struct query *query,
+                              struct millrace_result *result)
+{
+    struct query marked = *query;
+
+    CHECK(query->filter.size == 0);
+    marked.filter = verbatim_filter();
+    return query_fetch(requester, &marked, result);
 }
 
 enum millrace_code millrace_query(struct millrace *m, const struct millrace_query *from,

@@ -36,6 +36,11 @@ MUST_CHECK enum err query_make_in(const char *name, const struct millrace_query 
 MUST_CHECK enum err query_fetch(struct query_requester *requester, const struct query *query,
                                 struct millrace_result *result);
 
+/** The same for a query without a filter whose names and times come from rows, so that the node
+ * must not take them for mistakes. */
+MUST_CHECK enum err query_fetch_verbatim(struct query_requester *requester,
+                                         const struct query *query, struct millrace_result *result);
+
 /** Have the node check the names and times of a selection that will be read in pages, which it does
  * not check. Without a table, the selection is of all tables. ERR_INVALID if it is refused. */
 MUST_CHECK enum err query_check(struct millrace *m, const struct millrace_query *from);

@@ -6,6 +6,7 @@
 #include "client/cli/admin/cli_mqtt_letters.h"
 #include "client/common/payload/payload_clock.h"
 #include "client/lib/client.h"
+#include "client/lib/query.h"
 
 /* A set of hashes. */
 struct set {
@@ -397,7 +398,8 @@ static enum err remove_series(struct pass *pass, struct millrace *m)
     cli_mqtt_erase_begin(pass->earlier->erase, pass->table, pass->where, pass->at->tag_count);
     if (query.where_count > QUERY_TAGS_MAX) /* The hash tells the series apart in any case. */
         query.where_count = QUERY_TAGS_MAX;
-    err = (enum err)millrace_scan(m, &query, take_part, pass);
+    err = (enum err)query_scan(m, &(struct continuity){.allows_rollback = true}, &query, take_part,
+                               pass);
     if (err != ERR_OK)
         return err == ERR_NOT_FOUND ? ERR_OK : err;
     return cli_mqtt_erase_end(pass->earlier->erase, m, &pass->counts->replaced,

@@ -207,7 +207,8 @@ static enum err read_series(void *ctx, const struct query *query,
     enum err err;
 
     await_responses(replay);
-    err = query_fetch(&(struct query_requester){.m = replay->reader}, query, &replay->series);
+    err = query_fetch_verbatim(&(struct query_requester){.m = replay->reader}, query,
+                               &replay->series);
     *ret_columns = &replay->series.columns;
     if (err != ERR_OK && err != ERR_NOT_FOUND && err != ERR_DENIED)
         err_save(&replay->read_failure, err_wrap(ERR_UNAVAILABLE, "cannot read a series"));
@@ -247,7 +248,8 @@ static enum err spare_corrections(struct replay *replay, const struct payload_hi
     query.from_ns = row->line->time_ns;
     query.to_ns = row->line->time_ns + 1;
     query.consistency = QUERY_LEADER; /* No write of this replay has to be seen. */
-    err = query_fetch(&(struct query_requester){.m = replay->reader}, &query, &replay->series);
+    err = query_fetch_verbatim(&(struct query_requester){.m = replay->reader}, &query,
+                               &replay->series);
     if (err == ERR_OK)
         payload_history_add(history, &replay->series.columns);
     else if (err == ERR_NOT_FOUND || err == ERR_DENIED || err_is_rejection(err))

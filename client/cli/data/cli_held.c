@@ -445,7 +445,8 @@ static enum err scan_group(struct group *group, struct millrace *m, uint32_t tim
         where[query.where_count++] = (struct millrace_condition){group->conditions[i].tag, "=~",
                                                                  (const char *)pattern->data};
     }
-    code = millrace_scan(m, &query, compare_part, group);
+    code =
+        query_scan(m, &(struct continuity){.allows_rollback = true}, &query, compare_part, group);
     if (group->failure.code != ERR_OK)
         return err_restore(&group->failure);
     if (code == MILLRACE_INVALID)

@@ -119,7 +119,7 @@ static enum err probe_range(struct probe *probe, struct cli_vacancy_range range)
     cli_vacancy_restrict(&probe->query, range);
     err = query_make(probe->m, &probe->query, &query);
     if (err == ERR_OK)
-        err = query_fetch(&requester, query, &result);
+        err = query_fetch_verbatim(&requester, query, &result);
     probe->has_rows |= result.row_count > 0 || err == ERR_LIMIT; /* A row may be too wide. */
     result_fini(&result);
     free(query);

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "client/common/protocol/message.h"
+#include "client/common/protocol/verbatim.h"
 #include "node/query/executor/query_task.h"
 #include "node/query/influxql/plan/influxql_slips.h"
 #include "node/worker/router_request.h"
@@ -199,7 +200,8 @@ bool native_slips_hold_query(struct native_conn *conn, const struct frame_header
         query->database, query->table, query->where, query->where_count,
         query->from_ns,  query->to_ns, false};
 
-    if (query->page.on || query->agg == QUERY_DIGEST || query->about == QUERY_DATABASES)
+    if (query->page.on || query->agg == QUERY_DIGEST || query->about == QUERY_DATABASES ||
+        slice_equal(query->filter, verbatim_filter()))
         return false;
     return hold(conn, (struct held){.header = *header, .payload = payload, .handler = handler},
                 &request, query->consistency);

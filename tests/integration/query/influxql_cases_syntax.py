@@ -28,7 +28,7 @@ time >= '2024-01-10 01:00:00' + 5m tz('Europe/Berlin')
 time < now()
 time < NOW() - (1h + 1w)
 time > now() - 1h
-time > -1h
+time > -3600000000000ns
 time > 1704844900s AND time < 1704844800s
 host = 'a' AND time > 1704845000s OR host = 'b' AND time > 1704845000s
 (time > 1704844900s AND (host = 'a' AND time < 1704845000s))
@@ -65,7 +65,6 @@ host = 'a' AND host = 'b'
 host = 'a' OR host = 'b' AND region = 'us'
 (host = 'a' OR host = 'c') AND region = 'eu'
 host = 'c' OR region =~ /s/
-host = 1
 host > 'a'
 _name = 'cpu'
 usage > 10
@@ -117,6 +116,7 @@ OTHER_CONDITIONS = {
                                                            "usage::tag = ''"],
     "refused: InfluxDB reads the number as nanoseconds": ["time > 1704845000", "time > 2024-01-10",
                                                           "time < now() - 30"],
+    "refused: InfluxDB returns all rows, or none": ["time > -1h", "host = 1"],
     "the same, with a warning": ["host = 'a' OR host = 'b' AND time > 1704845000s"],
     "InfluxDB intersects time ranges, even under OR": [
         "time > 1704844820s OR time < 1704844860s", "host = 'a' OR time > 1704845000s"],

@@ -170,3 +170,11 @@ def test_a_feed_may_begin_before_its_table_and_outlive_its_tag(site):
         range(len(ROWS)))
     done = tail("wrong", "State!=ok")
     assert (done.returncode, done.stdout) == (1, "") and 'did you mean the field "state"' in done.stderr
+
+
+def test_an_import_may_look_up_any_name_and_time(site, tmp_path):
+    fill(site, "import", "pump")
+    for n, line in enumerate([f"pump,site=north v=1 {START}", f"pump,state=new,Site=x v=1 {START}000000000"]):
+        (tmp_path / f"{n}.lp").write_text(line + "\n")
+        must(site.run("import", "--db", "import", "--precision", "ns", str(tmp_path / f"{n}.lp")))
+    assert last_column(site.nodes[0], "import", "SELECT count(v) FROM pump") == [2]

@@ -208,6 +208,8 @@ static enum err check_bare(const struct influxql_expr *expr, int64_t at_ns)
                    influxql_tree_show(expr).text, at_ns, date);
 }
 
+static enum err check_units(const struct influxql_expr *expr);
+
 /* Check an operand of a sum that has a unit or a moment. */
 static enum err check_term(const struct influxql_expr *term, const struct influxql_expr *sum)
 {
@@ -215,9 +217,9 @@ static enum err check_term(const struct influxql_expr *term, const struct influx
 
     if (term->kind == INFLUXQL_DURATION && term != sum->first)
         return ERR_OK; /* It is a length, however large. */
-    if (units_of(term) != 0 || influxql_time_of(term, 0, NULL, &ns) != ERR_OK)
-        return influxql_time_check(term, 0);
-    if (ns == 0)
+    if (units_of(term) != 0)
+        return check_units(term);
+    if (influxql_time_of(term, 0, NULL, &ns) != ERR_OK || ns == 0)
         return ERR_OK;
     if ((units_of(sum) & HAS_MOMENT) == 0 &&
         (epoch_likely_unit(ns) != 0 || ns >= MODERN_NS ||
@@ -229,18 +231,45 @@ static enum err check_term(const struct influxql_expr *term, const struct influx
                    influxql_tree_show(term).text, influxql_tree_show(sum).text, ns, ns, ns, ns, ns);
 }
 
-enum err influxql_time_check(const struct influxql_expr *expr, int64_t at_ns)
+/* Check an expression that has a unit or a moment. */
+static enum err check_units(const struct influxql_expr *expr)
 {
-    enum err err;
+    bool is_sum = expr->op == INFLUXQL_ADD || expr->op == INFLUXQL_SUBTRACT;
+    enum err err = ERR_OK;
 
-    if (units_of(expr) == 0)
-        return check_bare(expr, at_ns);
     if (expr->kind == INFLUXQL_DURATION && strcmp(expr->text, "ms") == 0)
         return check_unit(expr->integer, NS_PER_MS);
     if (expr->kind == INFLUXQL_DURATION && strcmp(expr->text, "u") == 0)
         return check_unit(expr->integer, 1000);
-    if (!influxql_tree_is_op(expr, INFLUXQL_ADD) && !influxql_tree_is_op(expr, INFLUXQL_SUBTRACT))
-        return ERR_OK;
-    err = check_term(expr->first, expr);
-    return err != ERR_OK ? err : check_term(expr->first->next, expr);
+    for (const struct influxql_expr *one = expr->first; one != NULL && err == ERR_OK;
+         one = one->next) {
+        if (is_sum)
+            err = check_term(one, expr);
+        else if (one->kind == INFLUXQL_BINARY && units_of(one) != 0)
+            err = check_units(one);
+    }
+    return err;
+}
+
+/* Whether a moment is multiplied, divided or subtracted, as in now() / 1000 or 1h - now(). */
+static bool scales_moment(const struct influxql_expr *expr)
+{
+    if (expr->kind != INFLUXQL_BINARY)
+        return false;
+    if (expr->op != INFLUXQL_ADD &&
+        (units_of(expr->op == INFLUXQL_SUBTRACT ? expr->first->next : expr) & HAS_MOMENT) != 0)
+        return true;
+    return scales_moment(expr->first) || scales_moment(expr->first->next);
+}
+
+enum err influxql_time_check(const struct influxql_expr *expr, int64_t at_ns)
+{
+    if (units_of(expr) == 0)
+        return check_bare(expr, at_ns);
+    if (at_ns < MODERN_NS && scales_moment(expr))
+        return err_set(ERR_INVALID,
+                       "time %s is %s: for a time before now, write now() - 1h; timestamps need no "
+                       "conversion",
+                       influxql_tree_show(expr).text, quote_time(at_ns).text);
+    return check_units(expr);
 }

@@ -27,6 +27,7 @@ enum doubt_kind {
     AS_MISSING, /* It selects missing tags, and is also refused if it looks like another name. */
     AS_NEGATED, /* It is refused if no table has it. */
     AS_STRING,  /* Likewise. It stands where a string usually does, as in id != "1". */
+    AS_NUMBER,  /* It is compared with a number, and is refused if it is a tag. */
 };
 
 /* The known name that a name was probably meant to be. */
@@ -205,6 +206,18 @@ static void doubt_two_names(struct slips *slips, struct doubt doubt)
         add_doubt(slips, doubt);
 }
 
+/* A tag is never equal or unequal to a number. A delete refuses such a comparison by itself. */
+static void doubt_number(struct slips *slips, struct doubt doubt)
+{
+    const struct influxql_expr *left = doubt.comparison->first;
+
+    if (slips->removes || !may_be_tag(left) || left->next->kind > INFLUXQL_NUMBER)
+        return;
+    doubt.name = left;
+    doubt.kind = AS_NUMBER;
+    add_doubt(slips, doubt);
+}
+
 /* Add the doubts about the condition of the first of some parts. */
 static enum err find_doubts(struct slips *slips, const struct influxql_expr *expr, uint32_t first,
                             uint32_t end, bool *widens)
@@ -221,6 +234,8 @@ static enum err find_doubts(struct slips *slips, const struct influxql_expr *exp
     if (doubt.name == NULL) {
         if (is_equality(expr))
             doubt_two_names(slips, doubt);
+        if (expr->kind == INFLUXQL_BINARY && expr->op >= INFLUXQL_EQUAL)
+            doubt_number(slips, doubt);
         return ERR_OK;
     }
     if (slips->removes || expr->op != INFLUXQL_MATCHES || !matches_all(doubt.name->next->text))
@@ -350,6 +365,11 @@ static enum err refuse(const struct slips *slips, const struct doubt *doubt)
     struct quote table = quote(slice_from_text(doubt->table->name));
     char suggestion[QUOTE_MAX + 40];
 
+    if (doubt->kind == AS_NUMBER)
+        return err_set(ERR_INVALID,
+                       "\"%s\" is a tag of table \"%s\", so %s would match no row: compare it with "
+                       "a string in single quotes, or with a regular expression",
+                       name.text, table.text, influxql_tree_show(doubt->comparison).text);
     if (doubt->kind == AS_STRING && job_schema_field(doubt->table, doubt->name->text) == NULL)
         return err_set(ERR_INVALID,
                        "\"%s\" is read as a name, but table \"%s\" has no such tag or field: for a "
@@ -436,6 +456,12 @@ static enum err take_names(struct slips *slips)
         if (!applies(slips, doubt))
             continue;
         doubt->is_settled = has_tag(slips, doubt->name->text);
+        if (doubt->kind == AS_NUMBER && doubt->is_settled) {
+            doubt->table = widening.table;
+            return refuse(slips, doubt);
+        }
+        if (doubt->kind == AS_NUMBER)
+            continue;
         if (doubt->is_settled || doubt->meant.is_slip)
             continue;
         meant = find_meant(slips, doubt->name->text);
@@ -491,8 +517,13 @@ static enum waits next_request(const struct slips *slips)
         return FOR_SERIES;
     if (slips->waits < FOR_MODERN && slips->doubts_time && !slips->has_modern)
         return FOR_MODERN;
-    return slips->waits < FOR_EARLY && slips->doubts_time && !slips->has_early ? FOR_EARLY
-                                                                               : FOR_NOTHING;
+    if (slips->waits == FOR_EARLY || !slips->doubts_time || slips->has_early)
+        return FOR_NOTHING;
+    /* The only table of a statement passes if it has no modern rows. */
+    return slips->has_modern || slips->is_request || slips->part_count > 1 ||
+                   slips->parts[0].from.count > 1
+               ? FOR_EARLY
+               : FOR_NOTHING;
 }
 
 static enum err take_result(struct slips *slips)
@@ -525,6 +556,10 @@ static void request(struct slips *slips, struct job_env *env)
         .about = abouts[slips->waits],
         .limit = slips->waits != FOR_TAGS,
     };
+    if (slips->waits >= FOR_MODERN) { /* A whole row may have too many fields. */
+        slips->request.query.row_field = true;
+        slips->request.query.fields[slips->request.query.field_count++] = QUERY_ROW_FIELD;
+    }
     env->requests = &slips->request;
     env->request_count = 1;
 }
@@ -583,25 +618,8 @@ static uint32_t count_parts(const struct influxql_clauses *clauses, bool *has_co
     return count;
 }
 
-static enum err add_parts(struct slips *slips, const struct influxql_clauses *clauses)
-{
-    uint32_t first = slips->part_count++;
-    bool widens = false;
-    enum err err = ERR_OK;
-
-    slips->parts[first].clauses = clauses;
-    for (const struct influxql_source *at = clauses->sources; at != NULL && err == ERR_OK;
-         at = at->next)
-        err = at->subquery != NULL ? add_parts(slips, at->subquery) : ERR_OK;
-    if (err == ERR_OK && clauses->where != NULL)
-        err = find_doubts(slips, clauses->where, first, slips->part_count, &widens);
-    if (slips->removes && widens)
-        slips->removal = clauses->where;
-    return err;
-}
-
-/* Doubt a bound of a delete that looks like a length of time, as in time > 30d. An upper bound
- * there spares all later rows, so it is doubted only in the units of such a length. */
+/* Doubt a bound that looks like a length of time, as in time > 30d. The lower bound of a delete can
+ * cost all rows, so it is doubted in any unit but ns. */
 static void doubt_times(struct slips *slips, const struct influxql_expr *expr)
 {
     bool turned = expr->count > 0 && !influxql_tree_is_time(expr->first);
@@ -618,12 +636,32 @@ static void doubt_times(struct slips *slips, const struct influxql_expr *expr)
         return;
     bound = turned ? expr->first : expr->first->next;
     is_lower = (expr->op >= INFLUXQL_GREATER) != turned;
-    if (influxql_time_is_length(bound, is_lower) &&
-        influxql_time_of(bound, 0, NULL, &at_ns) == ERR_OK && at_ns != 0 && at_ns > -MODERN_NS &&
-        at_ns < MODERN_NS) {
+    if (influxql_time_of(bound, 0, NULL, &at_ns) == ERR_OK &&
+        influxql_time_check(bound, at_ns) == ERR_OK &&
+        influxql_time_is_length(bound, is_lower && slips->removes) && at_ns != 0 &&
+        at_ns > -MODERN_NS && at_ns < MODERN_NS) {
         slips->doubts_time = true;
         slips->doubted_ns = at_ns;
     }
+}
+
+static enum err add_parts(struct slips *slips, const struct influxql_clauses *clauses)
+{
+    uint32_t first = slips->part_count++;
+    bool widens = false;
+    enum err err = ERR_OK;
+
+    slips->parts[first].clauses = clauses;
+    for (const struct influxql_source *at = clauses->sources; at != NULL && err == ERR_OK;
+         at = at->next)
+        err = at->subquery != NULL ? add_parts(slips, at->subquery) : ERR_OK;
+    if (err == ERR_OK && clauses->where != NULL)
+        err = find_doubts(slips, clauses->where, first, slips->part_count, &widens);
+    if (clauses->where != NULL)
+        doubt_times(slips, clauses->where);
+    if (slips->removes && widens)
+        slips->removal = clauses->where;
+    return err;
 }
 
 static enum err prepare(struct slips *slips, const struct influxql_job *with, bool *ret_is_open)
@@ -634,7 +672,6 @@ static enum err prepare(struct slips *slips, const struct influxql_job *with, bo
 
     if (err == ERR_OK && with->statement->kind == INFLUXQL_DELETE) {
         err = influxql_where_split(with, clauses->where, NULL, &where);
-        doubt_times(slips, clauses->where);
         slips->reaches_modern = where.to_ns > MODERN_NS && where.from_ns < MODERN_NS;
     }
     if (err != ERR_OK || (slips->doubt_count == 0 && slips->removal == NULL && !slips->doubts_time))

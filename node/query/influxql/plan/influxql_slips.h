@@ -9,7 +9,8 @@
  *          A delete is refused if it widens in any table, unless the rest of the condition rules
  *          that table out. A read is refused only if none of its tables has the name. If it selects
  *          missing tags, as = '' and ::tag do, a table must also have almost the same name.
- *          Both are refused if a name must be a tag, and the tables have it only as a field.
+ *          Both are refused if a name must be a tag, and the tables have it only as a field,
+ *          or if a tag is compared with a number.
  * TIMES    A bound that the caller doubts is refused if the tables have rows after 1990, unless
  *          they also have earlier ones. Even then, a delete must not reach the later ones.
  * EMPTY    A table without series reveals nothing, so anything passes there.

@@ -225,7 +225,7 @@ Test(influxql_impact, explain_counts_exactly_the_rows_that_the_statement_then_re
         "DELETE LOCAL FROM b WHERE id = '0' OR id = '3'",
         "DELETE FROM a WHERE x::field > 4",
         "DELETE FROM a, b WHERE y::field < 5 AND id = '2'",
-        "DELETE WHERE _name = 'b' AND time > 30s",
+        "DELETE WHERE _name = 'b' AND time > '1970-01-01T00:00:30Z'",
         "DROP SERIES FROM a, b WHERE id = '2'",
         "DROP MEASUREMENT b"};
     uint64_t seed = seed_of_run("influxql_impact");
@@ -268,7 +268,7 @@ Test(influxql_impact, a_delete_of_all_tables_does_not_erase_rollups_whose_rows_a
            "'error':'this would also erase rollups in 'raw/autogen' from 1970-01-01T00:00:00Z",
            true);
     cr_assert_eq(count_of("t"), 1);
-    expect(run("DELETE FROM t, sums WHERE id = '1' AND time > 1d"), "error", false);
+    expect(run("DELETE FROM t, sums WHERE id = '1' AND time > '1970-01-02'"), "error", false);
     cr_assert_eq(count_of("sums"), 2);
     expect(run("DROP MEASUREMENT sums"), "error", false);
 }

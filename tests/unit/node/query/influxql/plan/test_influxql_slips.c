@@ -124,6 +124,8 @@ Test(slips, a_read_is_refused_if_none_of_its_tables_has_a_negated_name)
     refused("SELECT max(bar) FROM (SELECT * FROM pump) WHERE Id != '1'", "has no tag");
     refused("SELECT bar FROM pump WHERE id != \"1\"", "write '1' in single quotes");
     refused("SELECT bar FROM pump WHERE state = ok", "write 'ok' in single quotes");
+    refused("SELECT bar FROM pump WHERE id != 1", "is a tag");
+    passes("SELECT bar FROM pump WHERE nothing != 1");
     refused("SELECT bar FROM pump WHERE Id != site", "has no tag");
     refused("SHOW SERIES FROM pump WHERE Id != '1'", "has no tag");
     refused("SHOW TAG VALUES WITH KEY = id WHERE state = 'ok'", "is a field");
@@ -186,12 +188,18 @@ Test(slips, a_time_in_another_unit_is_refused_in_any_statement)
         {"now() - 1h - 60 * 30", "write 1800s"},
         {"'2026-01-08' + 30", "30 has no unit"},
         {"1767830400s - 30", "30 has no unit"},
+        {"(now() - 30) * 1", "30 has no unit"},
+        {"now() / 1000000000", "timestamps need no conversion"},
+        {"1h - now()", "write now() - 1h"},
+        {"-1h", "only rows after 1990"},
         {"now() - 1h / 0", "divides by zero"}};
     static const char *const good[] = {"0",
                                        "1767830400ns",
                                        "$ns",
                                        "1767830400000000000 - 1h",
                                        "now() - 0",
+                                       "now() / 1h * 1h",
+                                       "now() - 10000w",
                                        "now() - 30 * 1d",
                                        "1767830400s",
                                        "1767830400 * 1000000000",
