@@ -145,6 +145,19 @@ static bool needs_place(const struct ingest_request *request, struct decode_payl
     return payload_ties_concern(rows->payload, rows->at);
 }
 
+/* A microcontroller's outbox has the same field (client/embedded/millrace_outbox.h). */
+static void mark_estimated(struct line *row)
+{
+    struct slice name = slice_from_text("time_estimated");
+    uint32_t at = 0;
+
+    while (at < row->field_count && !slice_equal(row->fields[at].name, name))
+        at++;
+    if (at == row->field_count && at < LINE_FIELDS_MAX)
+        row->fields[row->field_count++] =
+            (struct line_field){.name = name, .type = FIELD_BOOL, .bits = true};
+}
+
 /* Put the next row into a block. After a type conflict, convert or rename its values and retry. */
 static enum err put_fitted(struct ingest_request *request, struct decode_payload_rows *rows)
 {
@@ -153,8 +166,10 @@ static enum err put_fitted(struct ingest_request *request, struct decode_payload
 
     payload_row(rows->payload, rows->at, rows->arrival_ns, request->row);
     err = payload_type_defer(rows->payload, request->row, type_of, look_up, report_split, request);
-    if (err != ERR_OK)
+    if (err != ERR_OK || request->row->field_count == 0)
         return err;
+    if (rows->is_late && !payload_row_has_time(rows->payload, rows->at))
+        mark_estimated(request->row);
     series = recall_series(request, rows->memo);
     if (!needs_place(request, rows))
         rows->clock.has_row = true;
@@ -163,7 +178,7 @@ static enum err put_fitted(struct ingest_request *request, struct decode_payload
     err = put(request, series, rows->number);
     while (err == ERR_TYPE_CONFLICT) {
         err = decode_payload_retype(request, rows->payload);
-        if (err != ERR_OK)
+        if (err != ERR_OK || request->row->field_count == 0)
             break;
         err = put(request, NULL, rows->number);
     }
@@ -297,7 +312,7 @@ enum err decode_payload_put(struct ingest_request *request, struct decode_payloa
                 ingest_reopen(request);
         }
         if (err == ERR_OK)
-            rows->placed++;
+            rows->placed += request->row->field_count > 0;
         else if (err_is_rejection(err))
             reject(request, rows->number, false, err);
         else

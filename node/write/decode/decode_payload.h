@@ -41,6 +41,7 @@ struct decode_payload_rows {
     uint32_t count;
     int64_t arrival_ns;
     bool only_with_time; /* Rows without a timestamp of their own are skipped. */
+    bool is_late;        /* It has waited in a queue, so such rows get the field time_estimated. */
     uint32_t at;         /* The next row; decode_payload_put() advances it. */
     uint32_t placed;     /* Increased for each row that is put into a block. */
     struct payload_ties_source *ties;

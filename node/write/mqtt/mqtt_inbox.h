@@ -80,6 +80,7 @@ struct mqtt_inbox {
     struct slice client;     /* Owned: see mqtt_inbox_set_client(). */
     bool follows_database;   /* `database` is mqtt.database, and the inbox sets it. */
     bool from_broker;        /* A retained message is old, so its rows need timestamps. */
+    bool has_backlog;        /* What is added with a QoS comes from the queue of that broker. */
     bool is_will;            /* It has arrived at `next_ns`, and no client waits for it. */
     int64_t next_ns;         /* The first timestamp after those of all its messages. */
     struct mqtt_edge edge;   /* The owner sets only its `broker`. */

@@ -49,6 +49,7 @@ bool mqtt_inbox_add(struct mqtt_inbox *inbox, const struct mqtt_publish *publish
                                        .qos = publish->qos,
                                        .kind = (uint8_t)kind,
                                        .is_resent = publish->duplicate,
+                                       .is_late = inbox->has_backlog && publish->qos > 0,
                                        .needs_time = inbox->from_broker && publish->retain};
     uint8_t *text;
     struct mqtt_message *message;

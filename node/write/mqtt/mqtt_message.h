@@ -37,6 +37,7 @@ struct mqtt_message {
     struct payload_clock_message clock;
     bool needs_time;       /* Only rows with a timestamp of their own are stored. */
     bool is_resent;        /* It has the flag DUP. */
+    bool is_late;          /* It has waited in the queue of a broker. */
     bool has_known_layout; /* As in the result of its first decoding. */
     bool is_rejected;
     bool is_settled; /* It can be acknowledged in its turn. */

@@ -17,6 +17,7 @@
 #include "storage/base/log_line.h"
 
 enum {
+    WINDOW_MIN = 10,   /* Fewer messages in flight are no sign of a full window. */
     CONNECT_MS = 5000, /* For TCP and TLS, and as much again for CONNACK. */
     PING_MS = 5000,
     SILENCE_MS = 15000,
@@ -67,6 +68,7 @@ struct broker {
     uint64_t ping_ms;      /* When the next PINGREQ is due. */
     uint32_t pings;        /* Those that await their responses. */
     uint64_t pinged_at;    /* inbox.finished when the first of those was sent. */
+    uint64_t window;       /* During a backlog: the messages before the first PINGRESP. */
     uint64_t logged_ms;    /* When status.problem was last logged. */
     uint64_t published_ms; /* When `status` was last published; 0: never. */
     struct mqtt_retry_rebirth rebirth;
@@ -269,8 +271,11 @@ static void begin_after_gap(struct broker *broker, bool session_present, uint64_
     int64_t gap_s = mqtt_gap_seconds(gap);
 
     if (session_present) {
-        if (gap_s < 0 || gap_s > MQTT_GAP_HARMLESS_S)
+        if (gap_s < 0 || gap_s > MQTT_GAP_HARMLESS_S) {
             broker->gap = (struct last_gap){gap.from_s, now_ms, true, true, ""};
+            broker->session.inbox.has_backlog = true;
+            broker->window = broker->ping_ms = 0;
+        }
         return;
     }
     /* The session may still have had messages of the gap before. */
@@ -366,11 +371,28 @@ static enum err take_ack(struct broker *broker, const struct mqtt_packet *packet
     return ERR_OK;
 }
 
+/* A broker sends as much of its queue as its window allows before it responds to a ping. So the
+ * queue goes on for as long as each response finds that many messages in flight. */
+static void watch_backlog(struct broker *broker, uint64_t in_flight)
+{
+    struct mqtt_inbox *inbox = &broker->session.inbox;
+
+    if (broker->window == 0)
+        broker->window = max_u64(in_flight, WINDOW_MIN);
+    inbox->has_backlog = in_flight >= broker->window &&
+                         seconds_after_gap(broker, worker_now_ms()) <=
+                             max_i64(mqtt_gap_seconds(last_gap_of(broker)), MQTT_GAP_SOON_S);
+    if (inbox->has_backlog)
+        broker->ping_ms = 0;
+}
+
 static void take_pong(struct broker *broker)
 {
     uint64_t in_flight = broker->session.inbox.end - broker->pinged_at;
 
     broker->pings -= broker->pings > 0;
+    if (broker->session.inbox.has_backlog)
+        watch_backlog(broker, in_flight);
     if (mqtt_subscriptions_take_pong(&broker->subscriptions, in_flight) != ERR_OK)
         mqtt_session_end(&broker->session, MQTT_SUCCESS, err_detail());
 }

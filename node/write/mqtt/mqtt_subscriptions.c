@@ -236,8 +236,6 @@ static void subscribe(struct mqtt_subscriptions *all, uint32_t at, struct bytes 
     one->is_swapped = replaces && !one->is_tried && !may_exist(one);
     if (replaces && drains)
         all->link.drained_ms = UINT64_MAX;
-    if (one->is_tried || one->is_swapped)
-        mqtt_copies_begin(&all->link.copies, all->link.now_ms);
     put_request(all, ID_SUBSCRIBE + at, all->held.filters.texts[at], out);
     one->awaits_suback = true;
     all->link.requests++;
@@ -297,7 +295,6 @@ void mqtt_subscriptions_step(struct mqtt_subscriptions *all, uint64_t now_ms, st
         finish_draining(all, out);
         return;
     }
-    mqtt_copies_settle(&link->copies, now_ms);
     if (link->retry_ms != 0 && now_ms >= link->retry_ms)
         forget_refusals(all);
     if (link->needs_plan)
@@ -476,25 +473,9 @@ static uint32_t count_matches(const struct mqtt_subscriptions *all, struct slice
     return count;
 }
 
-static bool is_joining(const struct mqtt_subscription *one)
+static bool may_deliver(const struct mqtt_subscription *one)
 {
-    return one->is_swapped || (one->is_tried && one->awaits_unsuback);
-}
-
-static bool has_joined(const struct mqtt_subscription *one)
-{
-    return is_joining(one) && !one->awaits_suback;
-}
-
-/* NATS delivers before its SUBACK, and mosquitto does not. Counting one copy too many could drop a
- * reading, so the earlier start is only for MQTT 3.1.1. */
-static uint32_t count_copies(const struct mqtt_subscriptions *all, struct slice topic)
-{
-    uint32_t new =
-        count_matches(all, topic, all->link.version == MQTT_V5 ? has_joined : is_joining);
-    uint32_t old = count_matches(all, topic, is_obsolete);
-
-    return new > 0 && old > 0 ? new + old - 1 : 0;
+    return may_exist(one) || one->awaits_suback || one->awaits_unsuback;
 }
 
 /* Such a message is stored anyway, because a device may well repeat a reading. */
@@ -502,7 +483,7 @@ static void take_repeated(struct mqtt_subscriptions *all, struct slice topic, ui
 {
     struct mqtt_subscriptions_link *link = &all->link;
     bool is_explained =
-        count_matches(all, topic, is_obsolete) > 0 && count_matches(all, topic, may_exist) > 1;
+        count_matches(all, topic, is_obsolete) > 0 && count_matches(all, topic, may_deliver) > 1;
 
     /* The queue can still have the copies of a filter that has been removed. */
     link->is_doubted |= is_explained;
@@ -533,8 +514,6 @@ bool mqtt_subscriptions_wants(struct mqtt_subscriptions *all, const struct mqtt_
     }
     if (publish->retain) /* A new subscription sends it, and only its dated rows are stored. */
         return true;
-    if (mqtt_copies_are_expected(&link->copies))
-        return !mqtt_copies_is_copy(&link->copies, publish, count_copies(all, publish->topic));
     count = mqtt_copies_note(&link->copies, publish, link->now_ms);
     if (count > 1)
         take_repeated(all, publish->topic, count);

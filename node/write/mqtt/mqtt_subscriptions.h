@@ -24,7 +24,7 @@
  * BACKLOG     Nothing marks the end of a broker's queue. So a message is wanted whenever it
  *             arrives, if it matches any topic that this session has had. NATS discards a filter's
  *             queue with the filter, so with MQTT 3.1.1, none is removed while the site is behind.
- * COPIES      mqtt_copies.h drops those that arise between a SUBSCRIBE and its UNSUBSCRIBE.
+ * COPIES      Those that arise between a SUBSCRIBE and its UNSUBSCRIBE are wanted too, and noticed.
  * CRASHES     A broker that crashes may bring back removed filters, so each resumed connection
  *             unsubscribes from the earlier topics again.
  * Memory      The struct has no pointers but `options`.
@@ -129,7 +129,7 @@ MUST_CHECK enum err mqtt_subscriptions_take_ack(struct mqtt_subscriptions *all,
 MUST_CHECK enum err mqtt_subscriptions_take_pong(struct mqtt_subscriptions *all,
                                                  uint64_t in_flight);
 
-/** Whether a message matches one of the present or earlier topics, and is not a copy. */
+/** Whether a message matches one of the present or earlier topics. */
 bool mqtt_subscriptions_wants(struct mqtt_subscriptions *all, const struct mqtt_publish *publish);
 
 /** Whether the broker has granted all filters that are needed. */

@@ -118,23 +118,16 @@ Test(mqtt_subscriptions, a_filter_is_tried_and_then_replaces_the_old_one_in_one_
     cr_assert_eq(all.held.filters.count, 1);
 }
 
-Test(mqtt_subscriptions, only_a_message_between_the_two_responses_has_a_copy)
+Test(mqtt_subscriptions, an_equal_message_during_a_change_is_wanted_and_noticed)
 {
     resume("#", "a/#");
-    cr_assert(wants("a/pulse"));
     cr_assert_str_eq(step_and_save(), "+a/# -a/# ");
-    for (int pair = 0; pair < 2; pair++) {
-        cr_assert(wants("a/early") && wants("a/early"), "the new filter does not deliver yet");
-        cr_assert_eq(respond_to_first(1), ERR_OK);
-        cr_assert(wants("a/1") && wants("a/2") && !wants("a/1") && wants("b") && wants("b"));
-        cr_assert(wants("a/pulse") && wants("a/pulse"), "its device repeats itself");
-        cr_assert_str_eq(grant(), pair == 0 ? "+a/# -# " : "");
-        cr_assert(!wants("a/2") && wants("a/2"), "one copy may be late");
-        cr_assert(wants("a/late") && wants("a/late"));
-    }
+    cr_assert_eq(respond_to_first(1), ERR_OK);
+    cr_assert(wants("b") && wants("b") && !all.may_have_doubled, "only one filter matches it");
+    cr_assert(wants("a/1") && wants("a/1") && all.may_have_doubled);
 }
 
-Test(mqtt_subscriptions, a_copy_may_precede_the_suback_of_nats_and_is_not_awaited_for_long)
+Test(mqtt_subscriptions, an_old_filter_of_nats_drains_before_it_is_removed)
 {
     version = MQTT_V311;
     resume("a", "#");
@@ -143,14 +136,12 @@ Test(mqtt_subscriptions, a_copy_may_precede_the_suback_of_nats_and_is_not_awaite
     now_ms += MQTT_SUBSCRIPTIONS_RESEND_MS;
     cr_assert_eq(mqtt_subscriptions_take_pong(&all, 0), ERR_OK);
     cr_assert_str_eq(step(), "+# ");
-    cr_assert(wants("a") && !wants("a") && wants("a") && wants("b") && wants("b"));
+    cr_assert(wants("a") && wants("a") && all.may_have_doubled);
     now_ms += MQTT_SUBSCRIPTIONS_DRAIN_MS;
     cr_assert_str_eq(grant(), "", "NATS may not have delivered everything for the old filter");
     now_ms += MQTT_SUBSCRIPTIONS_DRAIN_MS;
     cr_assert_str_eq(step(), "-a ");
-    cr_assert(!wants("a") && wants("a") && !wants("a") && wants("a"));
     cr_assert_str_eq(grant(), "");
-    now_ms += MQTT_COPIES_LATE_MS;
     cr_assert(strcmp(step(), "") == 0 && wants("a"));
 }
 
