@@ -165,7 +165,7 @@ const char *gateway_field_fault(const struct gateway_field *field, const uint16_
     return NULL;
 }
 
-static bool decode_text(const struct gateway_field *field, const uint16_t *words, char *text,
+static void decode_text(const struct gateway_field *field, const uint16_t *words, char *text,
                         struct line_field *ret_value)
 {
     char raw[2 * GATEWAY_WORDS_MAX];
@@ -179,12 +179,9 @@ static bool decode_text(const struct gateway_field *field, const uint16_t *words
     size = strnlen(raw, 2 * (size_t)field->count);
     while (size > 0 && raw[size - 1] == ' ')
         size--;
-    if (size == 0)
-        return false;
     size = encoding_to_utf8((struct slice){raw, size}, text);
     *ret_value =
         (struct line_field){.name = field->name, .type = FIELD_STRING, .text = {text, size}};
-    return true;
 }
 
 static double float_of(const struct gateway_field *field, uint64_t raw)
@@ -221,8 +218,10 @@ bool gateway_field_decode(const struct gateway_field *field, const uint16_t *wor
     int exponent = exponent_of(field, words);
     uint64_t raw;
 
-    if (field->type == GATEWAY_TEXT)
-        return decode_text(field, words, text, ret_value);
+    if (field->type == GATEWAY_TEXT) {
+        decode_text(field, words, text, ret_value);
+        return true;
+    }
     raw = gateway_field_area_has_bits(field->area) ? words[0] : assemble(field, words);
     if (is_missing(field, raw) || exponent == EXPONENT_NOT_IMPLEMENTED ||
         gateway_field_fault(field, words) != NULL)

@@ -113,7 +113,7 @@ bool gateway_field_scale(const char *factor, const char *offset, struct gateway_
  * words    The word at its address, within its whole span. A coil or a discrete input is 0 or 1.
  * text     GATEWAY_TEXT_PER_WORD bytes for each word, which a string borrows. A text ends at its
  *          first NUL, loses its trailing spaces, and becomes UTF-8 (encoding.h).
- * Returns  false if there is no value: it is listed as missing, NaN, infinite, an empty text, or
+ * Returns  false if there is no value: it is listed as missing, NaN, infinite, or
  *          invalid, or its exponent is 0x8000.
  */
 bool gateway_field_decode(const struct gateway_field *field, const uint16_t *words, char *text,

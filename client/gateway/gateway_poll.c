@@ -195,7 +195,7 @@ static void add_values(struct run *run, const struct gateway_request *request)
             run->text += value->text.size;
             run->row->field_count++;
             poll->blanks[at] = 1;
-        } else if (field->type != GATEWAY_TEXT) {
+        } else {
             run->blank_count++;
             poll->blanks[at] += poll->blanks[at] > 0 && poll->blanks[at] < UINT32_MAX;
         }

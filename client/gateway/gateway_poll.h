@@ -17,7 +17,7 @@
  *          There is no row: no zero and no old value. The fault may be that request's, so every
  *          second poll then begins with a probe for a single field, a different one each time.
  * BLANK    A field is blank if the device responds with NaN or a `missing` value. A poll in which
- *          all are blank has GATEWAY_REFUSED. An empty text is not blank, since it is often normal.
+ *          all are blank has GATEWAY_REFUSED. An empty text is a value.
  * Thread   One at a time. All I/O is the callback's.
  */
 #ifndef CLIENT_GATEWAY_GATEWAY_POLL_H

@@ -75,7 +75,7 @@ static enum err read_series(void *ctx, const struct query *query,
             &(struct query_requester){.m = ties->client, .timeout_ms = TIMEOUT_MS}, query,
             &ties->result);
     *ret_columns = &ties->result.columns;
-    if (err == ERR_OK || err == ERR_NOT_FOUND)
+    if (err == ERR_OK || payload_history_finds_none(err))
         return err;
     log_every(LOG_EVERY_MS, LOG_WARN,
               "coap: cannot check whether a timestamp is taken, so old rows are stored a "

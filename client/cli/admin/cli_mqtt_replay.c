@@ -188,15 +188,15 @@ static enum err write_row(struct replay *replay, struct millrace *m, struct entr
     to.series = series;
     if (refits)
         err = payload_type_defer(replay->payload, row, type_in_table, look_up, NULL, &to);
-    if (err == ERR_OK)
+    if (err == ERR_OK && row->field_count > 0)
         err = client_write_row(m, series, row->time_ns, row->fields, row->field_count);
     while (err == ERR_TYPE_CONFLICT && refits) {
         err = payload_retype(replay->payload, row, type_in_table, NULL, &to);
-        if (err != ERR_OK)
+        if (err != ERR_OK || row->field_count == 0)
             break;
         err = client_write_row(m, series, row->time_ns, row->fields, row->field_count);
     }
-    replay->sent += err == ERR_OK;
+    replay->sent += err == ERR_OK && row->field_count > 0;
     return err;
 }
 
@@ -210,7 +210,7 @@ static enum err read_series(void *ctx, const struct query *query,
     err = query_fetch_verbatim(&(struct query_requester){.m = replay->reader}, query,
                                &replay->series);
     *ret_columns = &replay->series.columns;
-    if (err != ERR_OK && err != ERR_NOT_FOUND && err != ERR_DENIED)
+    if (err != ERR_OK && !payload_history_finds_none(err) && err != ERR_DENIED)
         err_save(&replay->read_failure, err_wrap(ERR_UNAVAILABLE, "cannot read a series"));
     return err;
 }

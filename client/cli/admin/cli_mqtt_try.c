@@ -11,6 +11,7 @@
 #include "client/cli/output/cli_print.h"
 #include "client/common/formats/line_write.h"
 #include "client/common/payload/payload_history.h"
+#include "client/common/payload/payload_type.h"
 #include "client/common/payload/sparkplug.h"
 #include "storage/base/clk.h"
 #include "storage/text/hex.h"
@@ -180,7 +181,14 @@ static void print_row(struct trial *trial, const struct payload_result *result, 
 
     payload_row(trial->payload, at, now_ns, &trial->row);
     placed.database.data = placed.database.size > 0 ? placed.database.data : "";
+    for (uint32_t i = 0; i < row->field_count; i++) {
+        if (payload_type_is_blank(&row->fields[i]))
+            (void)fprintf(stderr, "  \"%s\" is empty: it is stored once it has had another text\n",
+                          quote(row->fields[i].name).text);
+    }
     fits = payload_retype(trial->payload, &trial->row, no_type, NULL, NULL) != ERR_NO_MEMORY;
+    if (row->field_count == 0)
+        return;
     fits &= payload_history_place(&trial->ties, &placed, read_nothing, NULL) == ERR_OK;
     qsort(trial->row.tags, row->tag_count, sizeof *row->tags, compare_tags);
     bytes_clear(out);

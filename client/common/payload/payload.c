@@ -140,21 +140,25 @@ static enum err decode_text(struct payload *payload, struct slice text)
     return payload_json_scalar(payload, &node);
 }
 
+static bool has_paths(const struct payload_mapping *rule)
+{
+    return rule->fields.count > 0 || rule->tags.count > 0 || rule->time.size > 0 ||
+           payload_rule_has_records(rule);
+}
+
 static enum err decode_json(struct payload *payload, struct slice text)
 {
     const struct payload_mapping *rule = payload->rule;
-    bool has_paths = rule->fields.count > 0 || rule->tags.count > 0 || rule->time.size > 0 ||
-                     payload_rule_has_records(rule);
     enum err err = payload_json_read(payload, text, &payload->json);
 
     if (err != ERR_OK)
         return err;
     if (rule->format == PAYLOAD_EDGEX)
         return payload_edgex_rows(payload);
-    if (rule->format == PAYLOAD_AUTO && !has_paths && !rule->flattens &&
+    if (rule->format == PAYLOAD_AUTO && !has_paths(rule) && !rule->flattens &&
         (err = payload_edgex_detect(payload)) != ERR_NOT_FOUND)
         return err == ERR_OK ? payload_edgex_rows(payload) : err;
-    if (rule->format == PAYLOAD_SENML || (rule->format == PAYLOAD_AUTO && !has_paths &&
+    if (rule->format == PAYLOAD_SENML || (rule->format == PAYLOAD_AUTO && !has_paths(rule) &&
                                           (payload->message->content == PAYLOAD_CONTENT_SENML ||
                                            payload_senml_detect(payload->json.nodes))))
         return payload_senml_rows(payload);
@@ -251,6 +255,21 @@ static enum err decode_latin1(struct payload *payload, struct slice bytes)
     return err_set(err, "%s; if it is Latin-1, set format: text in a rule", err_detail());
 }
 
+/* An empty payload clears a bare text. It also clears a retained message on any topic, so it is
+ * never rejected. */
+static enum err decode_empty(struct payload *payload)
+{
+    const struct payload_mapping *rule = payload->rule;
+    enum err err;
+
+    if ((rule->format != PAYLOAD_AUTO && rule->format != PAYLOAD_TEXT_ONLY) || has_paths(rule) ||
+        payload->message->content != PAYLOAD_CONTENT_UNKNOWN)
+        return ERR_OK;
+    err = decode_text(payload, PAYLOAD_TEXT(""));
+    payload->result.left_out = 0;
+    return err == ERR_NO_MEMORY ? err : ERR_OK;
+}
+
 static enum err decode(struct payload *payload)
 {
     enum payload_format format = payload->rule->format;
@@ -268,7 +287,7 @@ static enum err decode(struct payload *payload)
     if (format == PAYLOAD_SPARKPLUG)
         return payload_sparkplug_rows(payload);
     if (text.size == 0)
-        return ERR_OK;
+        return decode_empty(payload);
     err = check_text("payload", text);
     if (err == ERR_OK)
         return decode_utf8(payload, text);
@@ -436,7 +455,8 @@ static bool stays(struct retyping *retyping, struct line_field *field, unsigned 
     return true;
 }
 
-/* Append the name of a field to `names` with the suffixes that it needs. Returns its size. */
+/* Append the name of a field to `names` with the suffixes that it needs. Returns its size, or 0 if
+ * it is an empty text for which the table has no field. */
 static size_t rename_field(struct retyping *retyping, struct bytes *names, uint32_t at)
 {
     struct line_field *field = &retyping->row->fields[at];
@@ -461,6 +481,10 @@ static size_t rename_field(struct retyping *retyping, struct bytes *names, uint3
         retyping->changed = true;
         name = (struct slice){(const char *)names->data + start, size};
         type = retyping->type_of(retyping->ctx, name);
+        if (type == 0 && payload_type_is_blank(field)) {
+            names->size = start;
+            return 0;
+        }
         if (type == 0 && retyping->split != NULL)
             retyping->split(retyping->ctx, field->name, name);
         if (type == 0 || type == field->type)
@@ -476,6 +500,7 @@ enum err payload_retype(struct payload *payload, struct line *row, payload_type_
     /* The row may use names from the last call, so those must stay valid until all are copied. */
     struct bytes names = payload->spare;
     uint16_t sizes[LINE_FIELDS_MAX];
+    uint32_t kept = 0;
     const char *at;
 
     bytes_clear(&names);
@@ -489,8 +514,12 @@ enum err payload_retype(struct payload *payload, struct line *row, payload_type_
     payload->spare = payload->renamed;
     payload->renamed = names;
     at = (const char *)names.data;
-    for (uint32_t i = 0; i < row->field_count; at += sizes[i++])
-        row->fields[i].name = (struct slice){at, sizes[i]};
+    for (uint32_t i = 0; i < row->field_count; at += sizes[i++]) {
+        row->fields[kept] = row->fields[i];
+        row->fields[kept].name = (struct slice){at, sizes[i]};
+        kept += sizes[i] > 0;
+    }
+    row->field_count = kept;
     payload_build_distinct(row);
     return ERR_OK;
 }

@@ -130,7 +130,7 @@ typedef void (*payload_split_fn)(void *ctx, struct slice name, struct slice spli
 /**
  * Fit a row to its table by the rules of payload_type.h, after a type conflict or if it has
  * tentative values. Values are converted, or move to the field NAME_TYPE, such as temp_string.
- * `split` may be NULL.
+ * An empty text may be removed, which can leave the row without fields. `split` may be NULL.
  *
  * The new names are valid until the next call. Errors: ERR_TYPE_CONFLICT if nothing could be
  * changed, which leaves the detail as it is; ERR_NO_MEMORY.

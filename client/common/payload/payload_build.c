@@ -495,10 +495,17 @@ static inline bool is_reserved(const struct payload_series *series, struct slice
     return slice_equal_short(name, PAYLOAD_TEXT("time"));
 }
 
-static bool is_no_value(const struct line_field *field)
+/* An empty text is none if the rule says that its field is not one of text. */
+static inline bool is_no_value(const struct payload *payload, const struct line_field *field)
 {
-    return field->type == FIELD_FLOAT ? !number_text_is_finite(field->bits)
-                                      : field->type == FIELD_STRING && field->text.size == 0;
+    unsigned type;
+
+    if (field->type == FIELD_FLOAT)
+        return !number_text_is_finite(field->bits);
+    if (field->type != FIELD_STRING || field->text.size > 0)
+        return false;
+    type = wanted_type(&payload->rule->types, field);
+    return type != 0 && type != FIELD_STRING;
 }
 
 /* Prepare a field for storage. Returns ERR_END if it must be skipped. */
@@ -506,11 +513,11 @@ static __attribute__((noinline)) enum err
 prepare(struct payload *payload, const struct payload_series *series, struct line_field *field)
 {
     const char *fault;
-    enum err err = is_no_value(field) ? ERR_OK : apply_types(payload, field);
+    enum err err = is_no_value(payload, field) ? ERR_OK : apply_types(payload, field);
 
     if (err != ERR_OK || (payload->is_verbatim && field->type == FIELD_STRING))
         return err;
-    if (is_no_value(field)) {
+    if (is_no_value(payload, field)) {
         payload_build_note(payload, field->name, "it has no value");
         return ERR_END;
     }
@@ -564,11 +571,11 @@ enum err payload_build_value(struct payload *payload, uint32_t row, const struct
         return err;
     payload->values[at].field = *field;
     payload->values[at].place = PAYLOAD_ALONE;
-    if (payload->rule->types.count > 0 || is_no_value(field) ||
+    if (payload->rule->types.count > 0 || is_no_value(payload, field) ||
         is_reserved(draft->series, field->name) || fault_of(field->name, NAME_SIZE_MAX) != NULL) {
         err = prepare(payload, draft->series, &payload->values[at].field);
         /* Whether a conversion renames or skips a value depends on that value. */
-        if (payload->rule->types.count > 0 && !is_no_value(field) &&
+        if (payload->rule->types.count > 0 && !is_no_value(payload, field) &&
             (err != ERR_OK || payload->values[at].field.name.size != field->name.size))
             payload->form = PAYLOAD_FORM_OTHER;
         if (err != ERR_OK)

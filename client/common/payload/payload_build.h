@@ -177,7 +177,7 @@ MUST_CHECK enum err payload_build_shared_row(struct payload *payload, struct pay
  * Add a value to a row. Its name and text must be UTF-8. Names may repeat (payload_finish.h).
  *
  * This applies the rule's `types`, and renames a field that has the name of a tag. It skips NaN,
- * infinities and empty strings, and leaves out a value whose name cannot be stored.
+ * infinities and empty strings for numbers, and leaves out a value whose name cannot be stored.
  */
 MUST_CHECK enum err payload_build_value(struct payload *payload, uint32_t row,
                                         const struct line_field *field);

@@ -352,7 +352,7 @@ static enum err read_all(struct payload_history *history, payload_history_read_f
         payload_history_query(history, &query);
         query.limit = query.to_ns == INT64_MAX ? ROWS_MAX : 0;
         err = read(ctx, &query, &columns);
-        if (err != ERR_OK && err != ERR_NOT_FOUND)
+        if (err != ERR_OK && !payload_history_finds_none(err))
             return payload_history_guess(history);
         if (err == ERR_OK)
             payload_history_add(history, columns);

@@ -109,7 +109,14 @@ uint64_t payload_history_shared_count(void);
  * both rows but may store one twice. Errors: ERR_NO_MEMORY. */
 MUST_CHECK enum err payload_history_guess(struct payload_history *history);
 
-/** Run a query and wait for it. After ERR_NOT_FOUND the series is empty; after any other error
+/** Whether the error of a query shows that its series is empty. A node refuses a condition on a tag
+ * that no series has yet as invalid, if the table has a field or a similar tag of that name. */
+static inline bool payload_history_finds_none(enum err err)
+{
+    return err == ERR_NOT_FOUND || err == ERR_INVALID;
+}
+
+/** Run a query and wait for it. After an error that does not show an empty series,
  * payload_history_guess() applies. The caller keeps the columns until the next call. */
 typedef enum err (*payload_history_read_fn)(void *ctx, const struct query *query,
                                             const struct columns **ret_columns);

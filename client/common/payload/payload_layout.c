@@ -17,7 +17,7 @@ enum {
 };
 
 /* An epoch is a whole number that is the timestamp, and no field. It is read as nanoseconds. */
-enum slot_kind { SLOT_NUMBER, SLOT_EPOCH, SLOT_BOOL, SLOT_STRING, SLOT_BARE_TEXT };
+enum slot_kind { SLOT_NUMBER, SLOT_EPOCH, SLOT_BOOL, SLOT_STRING, SLOT_BARE_TEXT, SLOT_EMPTY };
 
 /* What has become of the member that could be the timestamp. */
 enum time_use { TIME_ABSENT, TIME_EPOCH, TIME_TAKEN, TIME_LOCAL, TIME_UNREADABLE };
@@ -78,11 +78,13 @@ bool payload_layout_is_possible(const struct payload *payload)
 
 static bool has_slot(const struct json_node *node)
 {
-    return node->kind == JSON_KIND_SCALAR && node->field.text.size > 0;
+    return node->kind == JSON_KIND_SCALAR;
 }
 
 static enum slot_kind kind_of(const struct json_node *node)
 {
+    if (node->field.text.size == 0) /* It has another meaning than any other text. */
+        return SLOT_EMPTY;
     return node->field.type == FIELD_STRING ? SLOT_STRING
            : node->field.type == FIELD_BOOL ? SLOT_BOOL
                                             : SLOT_NUMBER;
@@ -163,7 +165,7 @@ static bool put_time_use(struct writer *writer)
     const struct json_node *member = payload->time_member;
     struct payload_time time;
 
-    if (member == NULL || !has_slot(member))
+    if (member == NULL || !has_slot(member) || kind_of(member) == SLOT_EMPTY)
         writer->layout->time_use = TIME_ABSENT;
     else if (payload->rows->time.is_own)
         writer->layout->time_use = TIME_TAKEN;
@@ -360,7 +362,7 @@ static inline const char *read_scalar(const struct slot *slot, const char *at, c
         return NULL;
     field->type = FIELD_STRING;
     field->bits = 0;
-    return skip_text(at, end);
+    return kind == SLOT_EMPTY ? at : skip_text(at, end);
 }
 
 /* ---- Applying ------------------------------------------------------------------------------ */

@@ -410,6 +410,20 @@ static enum err add_name(struct slice names[RULE_TAGS_MAX], uint32_t *count, str
     return ERR_OK;
 }
 
+/* Whether topics that differ in more than their named levels match a filter. */
+static bool has_unnamed_wildcard(const char *filter)
+{
+    bool is_name = false;
+
+    for (const char *at = filter; *at != '\0'; at++) {
+        if (at == filter || at[-1] == '/')
+            is_name = *at == '{';
+        if (!is_name && (*at == '+' || *at == '#'))
+            return true;
+    }
+    return false;
+}
+
 /* Check the names of the topic's levels and of the tags together. */
 static enum err check_names(struct payload_mapping *rule)
 {
@@ -418,16 +432,15 @@ static enum err check_names(struct payload_mapping *rule)
     struct tag level;
     uint32_t count = 0;
     enum err err = ERR_OK;
+    bool has_tags = rule->tags.count > 0;
 
-    rule->omits_topic =
-        rule->tags.count > 0 || rule->format == PAYLOAD_EDGEX || rule->format == PAYLOAD_SPARKPLUG;
     while (err == ERR_OK && payload_rule_next_name(&pattern, &topic, &level)) {
         bool is_table = slice_equal(level.name, PAYLOAD_TEXT("_table"));
 
         if (is_table && rule->table.size > 0)
             return err_set(ERR_INVALID, "it has both table and {_table}; remove one");
         if (level.name.data[0] != '_')
-            rule->omits_topic = true;
+            has_tags = true;
         else if (!is_table && !slice_equal(level.name, PAYLOAD_TEXT("_field")))
             return err_set(ERR_INVALID, "{%s}: only {_table} and {_field} may begin with _",
                            quote(level.name).text);
@@ -435,6 +448,11 @@ static enum err check_names(struct payload_mapping *rule)
     }
     for (uint32_t i = 0; err == ERR_OK && i < rule->tags.count; i++)
         err = add_name(names, &count, rule->tags.items[i].name);
+    /* The devices that only a wildcard tells apart must not share a series. */
+    rule->omits_topic = rule->format == PAYLOAD_EDGEX || rule->format == PAYLOAD_SPARKPLUG ||
+                        (has_tags && !has_unnamed_wildcard(rule->rule.topic));
+    for (uint32_t i = 0; i < count; i++)
+        rule->omits_topic |= slice_equal(names[i], PAYLOAD_TEXT("topic"));
     if (err != ERR_OK || rule->client_tag.size == 0)
         return err;
     if (slice_equal(rule->client_tag, PAYLOAD_TEXT("topic")))

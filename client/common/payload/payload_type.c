@@ -5,6 +5,7 @@
 
 #include "client/common/formats/field_fit.h"
 #include "client/common/payload/json_tree.h"
+#include "client/common/payload/payload_build.h"
 #include "client/common/payload/payload_placeholder.h"
 #include "client/common/payload/payload_rule.h"
 #include "storage/base/log_line.h"
@@ -143,7 +144,7 @@ bool payload_type_is_tentative(const struct line_field *field)
 {
     if (!field->is_inferred || field_type_is_number(field->type))
         return false;
-    return slice_equal(field->name, PAYLOAD_TEXT("value")) ||
+    return payload_type_is_blank(field) || slice_equal(field->name, PAYLOAD_TEXT("value")) ||
            (field->type == FIELD_STRING && may_replace_number(field->text) &&
             !ends_with(field->name, PAYLOAD_TEXT("_string")));
 }
@@ -153,22 +154,55 @@ bool payload_type_is_open(const struct line_field *field)
     return field_type_is_number(field->type) ? is_inferred_whole(field) : field->is_inferred;
 }
 
+/* The fields whose types decide where the tentative values of a row go, and are not known. */
+struct unknown {
+    struct slice names[LINE_FIELDS_MAX];
+    uint32_t count;
+};
+
+static void add_unknown(struct unknown *unknown, struct slice name)
+{
+    if (unknown->count < LINE_FIELDS_MAX && name.size <= NAME_SIZE_MAX)
+        unknown->names[unknown->count++] = name;
+}
+
 static __attribute__((noinline)) enum err defer_tentative(struct payload *payload, struct line *row,
                                                           payload_type_fn type_of,
                                                           payload_type_look_up_fn look_up,
                                                           payload_split_fn split, void *ctx)
 {
-    struct slice unknown[LINE_FIELDS_MAX];
-    uint32_t count = 0;
+    static const char suffix[] = "_string";
+    const struct line_field *end = row->fields + row->field_count;
+    struct unknown unknown;
+    bool moves = false;
+    size_t size = 1;
     enum err err;
+    char *at;
 
-    for (const struct line_field *f = row->fields; f < row->fields + row->field_count; f++) {
-        if (f->type >= FIELD_BOOL && payload_type_is_tentative(f) && type_of(ctx, f->name) == 0)
-            unknown[count++] = f->name;
+    for (const struct line_field *f = row->fields; f < end; f++)
+        size += payload_type_is_blank(f) ? f->name.size + strlen(suffix) : 0;
+    bytes_clear(&payload->spare);
+    if ((at = (char *)bytes_add(&payload->spare, size)) == NULL)
+        return err_set(ERR_NO_MEMORY, "no memory for the names of a row");
+    unknown.count = 0;
+    for (const struct line_field *f = row->fields; f < end; f++) {
+        struct slice other = {at, f->name.size + strlen(suffix)};
+        unsigned type;
+
+        if (f->type < FIELD_BOOL || !payload_type_is_tentative(f))
+            continue;
+        if ((type = type_of(ctx, f->name)) == 0)
+            add_unknown(&unknown, f->name);
+        if (!payload_type_is_blank(f) || type == FIELD_STRING)
+            continue;
+        moves = true;
+        at = mempcpy(mempcpy(at, f->name.data, f->name.size), suffix, strlen(suffix));
+        if (type_of(ctx, other) == 0)
+            add_unknown(&unknown, other);
     }
-    if (count == 0)
+    if (unknown.count == 0 && !moves)
         return ERR_OK;
-    err = look_up(ctx, unknown, count);
+    err = unknown.count > 0 ? look_up(ctx, unknown.names, unknown.count) : ERR_OK;
     if (err == ERR_OK)
         err = payload_retype(payload, row, type_of, split, ctx);
     return err == ERR_TYPE_CONFLICT ? ERR_OK : err;

@@ -14,6 +14,8 @@
  * TENTATIVE  An inferred value that would be a poor guide to its field's type never decides it: a
  *            word such as "unavailable", and a `value` that is no number. It goes to NAME only if
  *            that has its type already.
+ * BLANK      An inferred empty text goes to NAME or else to NAME_string, if that is a field of text
+ *            already. Otherwise it is no value: devices also send it for a missing number.
  * Thread     Any.
  */
 #ifndef CLIENT_COMMON_PAYLOAD_PAYLOAD_TYPE_H
@@ -38,11 +40,17 @@ enum payload_type_match payload_type_match(struct line_field *field, enum field_
 bool payload_type_is_open(const struct line_field *field);
 bool payload_type_is_tentative(const struct line_field *field);
 
+static inline bool payload_type_is_blank(const struct line_field *field)
+{
+    return field->type == FIELD_STRING && field->text.size == 0 && field->is_inferred;
+}
+
 /** Learn the types of those of these fields that exist. */
 typedef enum err (*payload_type_look_up_fn)(void *ctx, const struct slice *fields, uint32_t count);
 
 /**
- * Before a row is written, move its tentative values away from fields that do not exist.
+ * Before a row is written, move its tentative values away from fields that do not exist. A row
+ * that is left without fields must not be written.
  *
  * Errors  Those of `look_up`; ERR_NO_MEMORY.
  */

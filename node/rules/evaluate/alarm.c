@@ -223,23 +223,25 @@ static bool is_near(const struct alarm *alarm, double number, int sign)
 /* What MQTT wills say. These are no placeholders, because they rightly make a field one of text. */
 static const char *const wills[] = {"offline", "disconnected", "lost", "connection lost"};
 
-static bool is_unknown(struct slice text)
+/* `is_state`: the text is compared as one, or is a sign of life in a field of text. Then an empty
+ * one is a value, as when a PLC clears a fault. */
+static bool is_unknown(struct slice text, bool is_state)
 {
     text = field_fit_trim(text);
     for (size_t i = 0; i < sizeof wills / sizeof *wills; i++) {
         if (slice_is_any_case(text, wills[i]))
             return true;
     }
-    return text.size == 0 || payload_placeholder_is(text);
+    return text.size == 0 ? !is_state : payload_placeholder_is(text);
 }
 
-void alarm_put_unknown_pattern(struct bytes *out)
+void alarm_put_unknown_pattern(bool is_own, struct bytes *out)
 {
     bytes_put_text(out, "^[\\x00- ]*(?:");
     payload_placeholder_put_pattern(out);
     for (size_t i = 0; i < sizeof wills / sizeof *wills; i++)
         template_value_put(out, "|(?i:%s)", wills[i]);
-    bytes_put_text(out, ")?[\\x00- ]*$");
+    bytes_put_text(out, is_own ? ")[\\x00- ]*$" : ")?[\\x00- ]*$");
 }
 
 enum alarm_reading alarm_classify(const struct alarm *alarm, struct scan_value value, bool is_own,
@@ -249,13 +251,14 @@ enum alarm_reading alarm_classify(const struct alarm *alarm, struct scan_value v
     struct alarm_limit own = number_of(value);
     bool is_text = value.type == FIELD_STRING, is_equal = alarm->condition == ALARM_EQUAL;
     bool wants_text = is_text && is_equal && limit->kind == ALARM_LIMIT_TEXT;
+    bool is_state = wants_text || (is_own && (is_equal || alarm->condition == ALARM_SILENT));
     int wanted = (alarm->condition == ALARM_ABOVE) - (alarm->condition == ALARM_BELOW);
 
     DCHECK(value.type != 0);
     *ret_number = own.number;
     if (wants_text && slice_equal(field_fit_trim(own.text), field_fit_trim(limit->text)))
         return ALARM_BAD;
-    if (is_text ? is_unknown(own.text) : isnan(own.number))
+    if (is_text ? is_unknown(own.text, is_state) : isnan(own.number))
         return ALARM_UNKNOWN;
     if (alarm->condition == ALARM_SILENT || wants_text || isnan(limit->number))
         return ALARM_GOOD;

@@ -79,8 +79,9 @@ uint32_t alarm_condition_hash(const struct alarm *alarm, int64_t for_ms);
  * a number, or NaN. */
 enum alarm_reading alarm_classify(const struct alarm *alarm, struct scan_value value, bool is_own,
                                   double *ret_number);
-/** Append a regular expression for those texts. */
-void alarm_put_unknown_pattern(struct bytes *out);
+/** Append a regular expression for the texts that are no sign of life. An empty one is a sign of
+ * life only in the alarm's own field. */
+void alarm_put_unknown_pattern(bool is_own, struct bytes *out);
 
 /** Append an InfluxQL query for the values that the alarm watches, to be shown to people. */
 void alarm_put_query(const struct alarm *alarm, struct bytes *out);

@@ -76,13 +76,14 @@ void alarm_fields_put_filter(const struct alarm_fields *fields, struct bytes *ou
 {
     struct bytes pattern = {0};
 
-    alarm_put_unknown_pattern(&pattern);
-    out->failed |= pattern.failed;
     for (uint32_t i = 0; i < fields->count && !out->failed; i++) {
         struct slice name = slice_from_text(fields->all[i].name);
 
         row_filter_put_text(out, ROW_FILTER_FIELD, name);
         if (fields->all[i].type == FIELD_STRING) {
+            bytes_clear(&pattern);
+            alarm_put_unknown_pattern(i == 0 && fields->has_own, &pattern);
+            out->failed |= pattern.failed;
             row_filter_put_text(out, ROW_FILTER_NOT_FINDS, bytes_text(&pattern));
         } else { /* Neither null nor NaN equals itself. */
             row_filter_put_text(out, ROW_FILTER_FIELD, name);

@@ -19,8 +19,9 @@ def test_a_pipe_goes_on_after_a_rejected_message():
     code, rows, said = attempt(data='a {"x":\nb (null)\n\ncmnd/x 1\nz/Cold room {"t":3}\nlog/1 got: {"t":3}')
     assert code == 1
     assert rows.splitlines() == ["z,topic=z/Cold\\ room t=3", 'log,topic=log/1 value_string="got: {\\"t\\":3}"']
-    assert said.splitlines()[:3] == ["a: default rule: rejected: JSON: expected a value at byte 6",
-                                     "b: default rule: no values",
+    assert said.splitlines()[:4] == ["a: default rule: rejected: JSON: expected a value at byte 6",
+                                     "b: default rule: 1 row",
+                                     '  "value_string" is empty: it is stored once it has had another text',
                                      "cmnd/x: built-in rule tasmota commands (cmnd/#): ignored"]
 
 

@@ -132,7 +132,7 @@ Test(gateway_field, text_is_trimmed_and_always_utf8)
     cr_assert(slice_equal(decoded(field, WORDS(0x4120, 0x0042)).text, slice_from_text("A")));
     cr_assert(slice_equal(decoded(field, WORDS(0xc2b0, 0x4320)).text, slice_from_text("°C")));
     cr_assert(slice_equal(decoded(field, WORDS(0xe4f6, 0xfcb0)).text, slice_from_text("äöü°")));
-    cr_assert_not(has_value(field, WORDS(0x2020, 0)));
+    cr_assert(has_value(field, WORDS(0x2020, 0)));
     field.order = GATEWAY_DCBA;
     cr_assert(slice_equal(decoded(field, WORDS(0x4241, 0x4443)).text, slice_from_text("ABCD")));
 }

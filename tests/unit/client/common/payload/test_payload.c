@@ -27,16 +27,23 @@ Test(payload, a_bare_value_has_a_field_for_its_type)
 Test(payload, what_is_no_value_gives_no_row)
 {
     static const char *const payloads[] = {
-        "",          " \r\n",
         "null",      "NaN",
         "-nan",      "inf",
         "-Infinity", "1e999",
         "{}",        "[]",
-        "[{}]",      "{\"a\":null,\"b\":\"\",\"c\":nan,\"d\":{},\"e\":-inf,\"ts\":1769860800}"};
+        "[{}]",      "{\"a\":null,\"c\":nan,\"d\":{},\"e\":-inf,\"ts\":1769860800}"};
 
     for (size_t i = 0; i < sizeof payloads / sizeof *payloads; i++)
         expect("a", payloads[i], "nothing");
-    cr_assert_eq(decode_bytes("a", (struct slice){0}), PAYLOAD_NOTHING);
+}
+
+/* Its table decides whether it is stored (payload_type.h). */
+Test(payload, an_empty_text_is_in_its_row)
+{
+    expect("a", " \r\n", "a,topic=a value_string=\"\"");
+    expect("a", "{\"n\":1,\"b\":\"\"}", "a,topic=a n=1,b=\"\"");
+    cr_assert_eq(decode_bytes("a", (struct slice){0}), PAYLOAD_ROWS);
+    cr_assert_eq(decode_bytes("/", (struct slice){0}), PAYLOAD_NOTHING, "it has no table");
 }
 
 Test(payload, a_byte_order_mark_and_trailing_blanks_and_nuls_are_trimmed)

@@ -41,7 +41,7 @@ Test(payload_override, any_other_key_hides_them)
                "p,topic=p/events/rpc method=\"NotifyStatus\",params_w=4");
     }
     use_rules("[{topic: '{d}/#', zone: UTC}]");
-    expect("cmnd/x", "1", "cmnd,d=cmnd value=1");
+    expect("cmnd/x", "1", "cmnd,d=cmnd,topic=cmnd/x value=1");
 }
 
 /* The names of the built-in rules that the last of these rules hides. */

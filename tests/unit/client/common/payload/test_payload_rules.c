@@ -71,7 +71,7 @@ Test(payload_rules, patterns_match_like_topic_filters)
 
 Test(payload_rules, levels_become_tags_the_table_and_the_field)
 {
-    use_rules("[{topic: \"p/{hall}/+/{_field}\", table: m}, {topic: \"q/{_table}/#\"}]");
+    use_rules("[{topic: \"p/{hall}/x/{_field}\", table: m}, {topic: \"q/{_table}/#\"}]");
     expect("p/north/x/temp", "21.5", "m,hall=north temp=21.5");
     expect("p/north/x/state", "ON", "m,hall=north state=\"ON\"");
     expect("p/north/x/acc", "{\"x\":1,\"ts\":1769860800}",
@@ -82,6 +82,14 @@ Test(payload_rules, levels_become_tags_the_table_and_the_field)
     expect("p//x/", "1", "m value=1");
     expect("q/pumps/1", "1", "pumps,topic=q/pumps/1 value=1");
     expect("q//1", "1", "q,topic=q//1 value=1");
+}
+
+Test(payload_rules, an_unnamed_wildcard_keeps_the_topic_unless_the_rule_has_that_tag)
+{
+    use_rules("[{topic: 'p/{hall}/+'}, {topic: 'q/#', tags: [mode]}, {topic: 'r/{topic}/+'}]");
+    expect("p/north/press", "1", "p,hall=north,topic=p/north/press value=1");
+    expect("q/press", "{\"mode\":\"a\",\"v\":1}", "q,mode=a,topic=q/press v=1");
+    expect("r/press/4711", "1", "r,topic=press value=1");
 }
 
 Test(payload_rules, fields_select_by_paths)
@@ -123,7 +131,8 @@ Test(payload_rules, types_convert_what_they_can_and_keep_the_rest)
            "a,topic=a f=1,i=1i,b=true,s=\"false\"");
     expect("a", "{\"f\":\"err\",\"i\":7.5,\"u\":-1,\"b\":2}",
            "a,topic=a f_string=\"err\",i_float=7.5,u_float=-1,b_float=2");
-    expect("a", "{\"f\":\"nan\",\"i\":\"inf\",\"s\":\"\"}", "nothing");
+    expect("a", "{\"f\":\"nan\",\"i\":\"inf\"}", "nothing");
+    expect("a", "{\"f\":\"\",\"s\":\"\"}", "a,topic=a s=\"\"");
     expect("a", "ON", "a,topic=a value=true");
     expect("a", "broken", "a,topic=a value_string=\"broken\"");
     expect("a", "m s=2.5,f=1i", "m s=\"2.5\",f=1");

@@ -53,6 +53,9 @@ Test(alarm, values_of_every_type_are_compared_with_the_limit)
         {ALARM_EQUAL, "\"offline", text("unavailable"), ALARM_UNKNOWN},
         {ALARM_EQUAL, "\"", text(" "), ALARM_BAD},
         {ALARM_EQUAL, "3", text("NaN"), ALARM_UNKNOWN},
+        {ALARM_EQUAL, "\"FAULT", text(""), ALARM_GOOD},
+        {ALARM_EQUAL, "\"FAULT", text("none"), ALARM_GOOD},
+        {ALARM_ABOVE, "3", text(""), ALARM_UNKNOWN},
         {ALARM_SILENT, "", text("n/a"), ALARM_UNKNOWN},
         {ALARM_SILENT, "", text("RUN"), ALARM_GOOD},
     };

@@ -269,9 +269,14 @@ Test(alarm_state, the_bare_values_of_other_topics_do_not_count)
     cr_assert(phase_at(MINUTE) == RULE_FIRING && alert_of("b").ms[RULE_FIRED] == 0);
 }
 
-static const char *const no_values[] = {
-    "temp=\"offline\"", "temp=\"unavailable\"",      "temp=\"NaN\"",   "temp=\"\"", "temp=\"None\"",
-    "temp=\"--.-\"",    "temp=\"Connection Lost \"", "temp=\" N/A\t\""};
+static const char *const no_values[] = {"temp=\"offline\"",
+                                        "temp=\"unavailable\"",
+                                        "temp=\"NaN\"",
+                                        "temp=\"?\"",
+                                        "temp=\"None\"",
+                                        "temp=\"--.-\"",
+                                        "temp=\"Connection Lost \"",
+                                        "temp=\" N/A\t\""};
 
 Test(alarm_state, a_text_that_means_no_value_resolves_nothing)
 {
@@ -283,14 +288,14 @@ Test(alarm_state, a_text_that_means_no_value_resolves_nothing)
         cr_assert_str_eq(annotation("sensor"), "silent");
         cr_assert_str_eq(site.outcome.no_data, "");
     }
-    write_at("a", 9 * MINUTE, "temp=\"none\"");
+    write_at("a", 9 * MINUTE, "temp=\"\"");
     cr_assert_eq(phase_at(9 * MINUTE), RULE_INACTIVE);
 }
 
 Test(alarm_state, a_text_that_means_no_value_is_silence_also_for_a_successor)
 {
-    static const char *const signs_of_life[] = {"temp=\"none\"", "temp=\"not offline\"",
-                                                "temp_float=0", "temp_boolean=false"};
+    static const char *const signs_of_life[] = {"temp=\"\"", "temp=\"not offline\"", "temp_float=0",
+                                                "temp_boolean=false"};
 
     store_alarm("\"field\":\"temp\",\"condition\":\"silent\",\"duration_ms\":%" PRId64, DAY);
     for (int round = 0; round < 4; round++) {

@@ -134,7 +134,7 @@ Test(mqtt_inbox, a_letter_is_committed_before_its_acknowledgment_and_retried_as_
 Test(mqtt_inbox, a_letter_that_can_never_be_stored_blocks_nothing, .init = start)
 {
     publish("{");
-    publish("");
+    publish("null");
     refuse_types(ERR_NOT_FOUND);
     respond();
     cr_assert(acked == 2 && failure == ERR_OK && counted(MQTT_COUNT_DISCARDED) == 1);

@@ -17,7 +17,7 @@ Test(mqtt_session, acknowledgments_follow_the_commit_of_all_rows_in_order, .init
     cr_assert_gt(sent_count, 1);
     publish("a", "{broken");
     publish("$SYS/x", "1");
-    publish("a", "");
+    publish("a", "null");
     for (unsigned left = sent_count; left > 0; left--) {
         expect_silence();
         answer_block();
