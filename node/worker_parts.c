@@ -2,6 +2,7 @@
  * The parts of a worker (node/worker/part.h), in the order in which they open and their hooks run.
  */
 #include "node/api/ports/ports.h"
+#include "node/api/status/status_kept.h"
 #include "node/cluster/routing/query.h"
 #include "node/query/executor/database_list.h"
 #include "node/query/executor/query_task.h"
@@ -30,7 +31,7 @@ static enum err (*const openers[])(struct worker *worker) = {
     query_task_open,       ingest_open,          rollup_runner_open,  ruler_open,
     mqtt_session_open_all, mqtt_subscriber_open, config_service_open, invitations_open,
     token_watch_open,      fleet_service_open,   audit_open,          audit_logins_open,
-    audit_readers_open,    PORT_TABLE(PORT_ROW)};
+    audit_readers_open,    status_kept_open,     PORT_TABLE(PORT_ROW)};
 
 enum err worker_open_parts(struct worker *worker)
 {

@@ -425,11 +425,10 @@ static enum err put_letter(struct request *request, const struct dead_letter *le
     struct bytes scratch = {0};
     enum err err = dead_letter_policy(request->database, &policy);
 
-    if (err == ERR_OK && !dead_letter_budget_take(&coap->budget, coap->config->rejected_bytes,
-                                                  letter, clk_coarse_ms()))
-        err =
-            err_set(ERR_LIMIT, "it has used its share of coap.rejected_bytes for the day; correct "
-                               "the device or its rule, or raise the setting");
+    if (err == ERR_OK)
+        err = dead_letter_budget_take(&coap->budget, dead_letter_budget_space(),
+                                      coap->config->rejected_bytes, "coap.rejected_bytes", letter,
+                                      clk_coarse_ms());
     if (err == ERR_OK)
         err = dead_letter_row(letter, &scratch, &coap->row);
     if (err == ERR_OK)

@@ -2,9 +2,10 @@
 
 #include <arpa/inet.h>
 
+#include "client/common/protocol/dead_letter_budget.h"
 #include "client/uplink/local_site.h"
 
-enum { DEFAULT_PORT = 5683, DEFAULT_REJECTED_BYTES = 8 * 1024 * 1024 };
+enum { DEFAULT_PORT = 5683 };
 
 /* Read "NETWORK,..." or a list of them. */
 static void read_allow(struct yaml_value value, struct networks *all)
@@ -49,7 +50,7 @@ void gateway_coap_config_read(struct yaml_value section, struct gateway_coap_con
     ret_config->database = local_site_database(yaml_config_get(section, "database"));
     /* The default is the endpoint name of LwM2M and of RFC 9176. */
     ret_config->rejected_bytes = yaml_config_size(yaml_config_get(section, "rejected_bytes"), 0,
-                                                  UINT64_C(64) << 30, DEFAULT_REJECTED_BYTES);
+                                                  UINT64_C(64) << 30, DEAD_LETTER_BUDGET_BOUND);
     ret_config->client_parameter =
         yaml_config_text(yaml_config_get(section, "client_parameter"), "ep");
 }

@@ -435,6 +435,10 @@ static enum err check_sizes(const struct options *options)
 {
     uint64_t part = options->storage.head_bytes_max / options->cluster.shards;
 
+    if (options->databases.rejected_retention_ms > 0 &&
+        options->databases.rejected_retention_ms < 60000)
+        return err_set(ERR_INVALID, "databases.rejected_retention must be at least one minute, or "
+                                    "0 to keep messages as long as rows");
     if (options->databases.retention_ms > 0 && options->databases.retention_ms < 60000)
         return err_set(ERR_INVALID,
                        "databases.retention (%" PRIu64

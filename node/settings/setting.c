@@ -113,9 +113,9 @@ const struct setting settings[] = {
     {"mqtt.database", SETTING_DATABASE, AT(mqtt.database), 0, 0, "default", NULL,
      "Database that MQTT messages are written to, unless their rule or broker names another."},
     {"mqtt.rejected_bytes", SETTING_SIZE, AT(mqtt.rejected_bytes), 0, 64 * GIB, "8MiB", NULL,
-     "Bytes of rejected messages that this node keeps in a day for one client or broker, for "
-     "millrace mqtt replay. One topic gets at most half, and all clients 16 times as much. 0 keeps "
-     "none."},
+     "Bytes of rejected messages that this node keeps in a day for one client or broker, once all "
+     "kept messages take half of their 5% of the smallest disk. A value below the default always "
+     "applies. One topic gets at most half, and all clients 16 times as much. 0 keeps none."},
 
     {"tls.cert", SETTING_FILE, AT(tls.cert), 0, 0, "", "none (TLS is disabled)",
      "Certificate of this node. It must have the SPIFFE ID spiffe://DOMAIN/site/SITE/node/N, where "
@@ -166,10 +166,11 @@ const struct setting settings[] = {
     {"databases.retention", SETTING_AGE, AT(databases.retention_ms), 0, 36500 * DAY, "0", NULL,
      "Retention period of databases that are created without one. 0 keeps rows forever. Below an "
      "hour, write min instead of m. Use millrace db alter to change an existing database."},
-    {"databases.rejected_retention", SETTING_AGE, AT(databases.rejected_retention_ms), 60000,
-     36500 * DAY, "7d", NULL,
-     "How long a database keeps rejected MQTT and CoAP messages. It applies when the first one "
-     "arrives; after that, use millrace db alter DATABASE/_rejected."},
+    {"databases.rejected_retention", SETTING_AGE, AT(databases.rejected_retention_ms), 0,
+     36500 * DAY, "0", NULL,
+     "How long a database keeps rejected MQTT and CoAP messages. 0 keeps them as long as its rows. "
+     "Another value applies when the first one arrives; after that, use millrace db alter "
+     "DATABASE/_rejected."},
 
     {"databases.encoding", SETTING_ENCODING, AT(databases.encoding), 0, 0, "utf-8", NULL,
      "How to handle a line that is not valid UTF-8, unless the request specifies an encoding: "

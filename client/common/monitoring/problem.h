@@ -26,7 +26,7 @@
 
 #include "storage/base/attrs.h"
 
-enum { PROBLEM_ID_DIGITS = 8, PROBLEM_LOSS_SHOWN_S = 7 * 86400 };
+enum { PROBLEM_ID_DIGITS = 8 };
 
 enum problem_kind {
     PROBLEM_NODE_DOWN,

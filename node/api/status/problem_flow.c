@@ -62,7 +62,7 @@ static void add_loss(const struct problem_origin *origin, struct problem problem
     json_t *json;
 
     /* A webhook's queue remembers its own losses, until millrace webhook dismiss. */
-    if (flow->lost == 0 || (flow->kind == FLOW_WEBHOOK && age_s > PROBLEM_LOSS_SHOWN_S))
+    if (flow->lost == 0)
         return;
     problem.kind = PROBLEM_FLOW_LOSS;
     problem.is_critical = true;

@@ -8,11 +8,13 @@
 #include "node/site/authority/authority.h"
 #include "storage/text/quote.h"
 
+enum { SHOWN_S = 7 * 86400 };
+
 static void add_restore(const struct document *document, int64_t now_s, json_t *list)
 {
     struct restore_record record = restore_record_get(document_body(document));
 
-    if (now_s > 0 && (uint64_t)now_s > record.restored_s + PROBLEM_LOSS_SHOWN_S)
+    if (now_s > 0 && (uint64_t)now_s > record.restored_s + SHOWN_S)
         return;
     (void)problem_add(list,
                       (struct problem){.kind = PROBLEM_RECOVERY,

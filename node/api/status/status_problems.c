@@ -14,6 +14,7 @@
 #include "node/api/status/problem_status.h"
 #include "node/api/status/status_hold.h"
 #include "node/api/status/status_internal.h"
+#include "node/api/status/status_kept.h"
 #include "node/api/status/status_limits.h"
 #include "node/api/status/status_private.h"
 #include "node/api/status/status_tasks.h"
@@ -246,6 +247,7 @@ static json_t *find_of_flows(struct worker *worker, const struct status_facts *f
         add_unmarked_uplinks(worker->node, facts, site);
         fleet_service_add_findings(worker, site.list);
         token_watch_add_findings(worker, site.list);
+        status_kept_add_findings(worker, site.list);
         status_hold_add(&hold, site.list, worker_now_ms());
     }
     status_digest_add(worker->node, site.list);

@@ -11,6 +11,7 @@
 enum { PROCESSES_KEPT = 8 };
 /* A fault may alternate between a few causes, which the operator acknowledges one by one. */
 enum { CAUSES_KEPT = 8 };
+enum { WEEK_S = 7 * 86400 };
 
 json_t *config_ledger_new(void)
 {
@@ -215,8 +216,8 @@ static int64_t age_of(json_t *entry, const char *member, int64_t now_s)
     return now_s - problem_integer(entry, member);
 }
 
-/* An entry outlives its loss while the counter is reported, or that would count as new. A counter
- * of the site is also missing for a while after each restart, so it gets another week. */
+/* An entry outlives its acknowledgment while the counter is reported, or that would count as new. A
+ * counter of the site is also missing for a while after each restart, so it gets another week. */
 static void expire_losses(json_t *losses, const json_t *findings, int64_t now_s)
 {
     const char *id;
@@ -225,14 +226,11 @@ static void expire_losses(json_t *losses, const json_t *findings, int64_t now_s)
 
     json_object_foreach_safe(losses, next, id, entry)
     {
-        bool is_reported = reported(findings, id, NULL) > 0;
         int64_t age_s = age_of(entry, "last_s", now_s);
 
-        if (age_s > PROBLEM_LOSS_SHOWN_S)
-            problem_set(entry, "count", 0);
-        if (age_s > PROBLEM_LOSS_SHOWN_S && is_reported)
+        if (age_s > WEEK_S && reported(findings, id, NULL) > 0)
             problem_set(entry, "last_s", now_s);
-        else if (age_s > 2 * (int64_t)PROBLEM_LOSS_SHOWN_S)
+        else if (age_s > 2 * (int64_t)WEEK_S && problem_integer(entry, "count") == 0)
             (void)json_object_del(losses, id);
     }
 }

@@ -5,7 +5,7 @@
  * total that it last saw from each process, and adds only what is new:
  *
  *    a gateway reports   5   5   8   (restarts)   2   2
- *    the list shows      5   5   8       8       10  10     until it is acknowledged, or a week old
+ *    the list shows      5   5   8       8       10  10     until it is acknowledged
  *
  * So an update may be repeated, and every node can apply it to its own copy.
  *

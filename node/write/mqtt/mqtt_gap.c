@@ -3,7 +3,6 @@
 #include <string.h>
 #include <time.h>
 
-#include "client/common/monitoring/problem.h"
 #include "storage/base/check.h"
 #include "storage/base/integers.h"
 #include "storage/text/quote.h"
@@ -39,11 +38,8 @@ void mqtt_gap_resume_series(struct mqtt_gaps *gaps, struct mqtt_gap series)
 void mqtt_gap_note_lost(struct mqtt_gaps *gaps, struct mqtt_gap gap, uint64_t now_ms)
 {
     bool has_series = gaps->losses > 0 || latest_s_of(gaps->series) > 0;
-    bool has_expired =
-        gaps->series.until_s > 0 && gap.until_s - gaps->series.until_s > PROBLEM_LOSS_SHOWN_S;
 
-    gaps->series.from_s =
-        has_series && !has_expired ? min_i64(gaps->series.from_s, gap.from_s) : gap.from_s;
+    gaps->series.from_s = has_series ? min_i64(gaps->series.from_s, gap.from_s) : gap.from_s;
     gaps->series.until_s = gap.until_s;
     gaps->losses++;
     gaps->lost = gap;
@@ -128,7 +124,7 @@ bool mqtt_gap_report_undated(const struct mqtt_gaps *gaps, uint64_t now_ms, stru
     flow_set_text(flow->warning,
                   "messages without timestamps arrived after an interruption between %s and %s; "
                   "any that the broker had queued are stored with the time of their delivery, "
-                  "which is after that period",
+                  "and with time_estimated=true if the site could tell",
                   moment_of(gaps->undated.from_s).text, moment_of(gaps->undated.until_s).text);
     flow_set_text(flow->remedy, "Do not rely on the times of those rows. Make the devices send a "
                                 "timestamp with each reading.");

@@ -10,7 +10,7 @@
  * A failover or a quick restart is too short to report, unless the session is lost.
  *
  * The site counts all losses as one problem, with the text of the last one. It lists that until
- * a week has passed without another, so the text has a period that covers all of that series.
+ * it is acknowledged, so the text has a period that covers the whole series.
  *
  * Thread   Any. These functions do no I/O and read no clock.
  */

@@ -24,20 +24,16 @@ static struct mqtt_trouble trouble_of(const char *source, enum err code, uint64_
 
 enum err mqtt_trouble_charge(const struct dead_letter *letter, uint64_t bound, uint64_t now_ms)
 {
-    bool fits;
+    bool is_loss = letter->is_rejected || letter->left_out > 0;
+    struct dead_letter_space own = dead_letter_budget_space();
+    enum err err;
 
-    if (bound == 0)
-        return err_set(ERR_LIMIT, "mqtt.rejected_bytes is 0");
+    own.bound /= is_loss ? 1 : 2;
     pthread_mutex_lock(&lock);
-    fits = dead_letter_budget_take(letter->is_rejected || letter->left_out > 0 ? &losses : &doubts,
-                                   bound, letter, now_ms);
+    err = dead_letter_budget_take(is_loss ? &losses : &doubts, own, bound, "mqtt.rejected_bytes",
+                                  letter, now_ms);
     pthread_mutex_unlock(&lock);
-    if (fits)
-        return ERR_OK;
-    return err_set(ERR_LIMIT,
-                   "topic \"%s\" has used its share of mqtt.rejected_bytes for the day; correct "
-                   "the device or its rule, or raise the setting",
-                   quote(letter->topic).text);
+    return err;
 }
 
 void mqtt_trouble_discard(const char *source, struct slice topic, const char *reason, enum err code,

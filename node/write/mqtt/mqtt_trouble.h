@@ -39,8 +39,8 @@ static inline bool mqtt_trouble_is_lasting(enum err code)
     return code == ERR_DENIED || code == ERR_NOT_FOUND || code == ERR_INVALID;
 }
 
-/** Charge a letter to the budget. Those that are kept only for a doubt have one of their own, so
- * that they displace no loss. ERR_LIMIT: it exceeds `bound`, which is mqtt.rejected_bytes. */
+/** Charge a letter to the budget. Those that are kept only for a doubt have one of their own, and
+ * half of the space, so that they displace no loss. `bound` is mqtt.rejected_bytes. ERR_LIMIT. */
 MUST_CHECK enum err mqtt_trouble_charge(const struct dead_letter *letter, uint64_t bound,
                                         uint64_t now_ms);
 /** Remember and log that a message is not kept. err_detail() has the cause. */

@@ -4,6 +4,7 @@ import itertools
 import json
 import random
 import re
+import shlex
 import signal
 import struct
 import time
@@ -14,6 +15,7 @@ import pytest
 from harness import SEED, must, sparkplug, wait_success, wait_until
 from harness.clocks import DAY, Clocks
 from harness.mqtt import BAD_PAYLOAD, Client
+from harness.problems import listed as problems_of, wait_healthy, wait_problem
 from operate.test_access import SecuredSite
 from write.test_coap import FORMAT, running
 
@@ -108,7 +110,7 @@ def test_messages_are_kept_as_they_arrived_and_out_of_the_way(site):
     assert len(query(site, "bytes", "SELECT * FROM /.*/")) == 2
     assert "bytes/_rejected" not in [row["name"] for row in query(site, "bytes", "SHOW DATABASES")]
     assert {row["name"]: row["duration"] for row in query(site, "bytes", "SHOW RETENTION POLICIES")} == {
-        "autogen": "0s", "_rejected": "168h0m0s"}
+        "autogen": "0s", "_rejected": "0s"}
     assert groups(status(site)["outstanding"], "bytes")[0] == ("bytes/a", 2)
     assert 'left out "": its name is empty' in site.run("mqtt", "status").stdout
     assert replay(site, "--db", "bytes") == (0, 0, 6)
@@ -345,7 +347,7 @@ def test_the_kept_messages_of_a_policy_are_dropped_with_it(site):
     assert listed() == separate
 
 
-def test_kept_messages_expire_and_the_rows_of_their_database_stay(make_cluster):
+def test_kept_messages_expire_by_a_chosen_period_and_the_rows_stay(make_cluster):
     site = make_cluster(nodes=1, shards=1)
     node, clocks = site.nodes[0], Clocks(site)
     configure(node)
@@ -355,6 +357,7 @@ def test_kept_messages_expire_and_the_rows_of_their_database_stay(make_cluster):
     with Client(port(node)) as client:
         assert client.publish_all([("pump", "{"), ("pump", "1")]) == [BAD_PAYLOAD, 0]
     assert len(kept(site, "plant")) == 1
+    must(site.run("db", "alter", "plant/_rejected", "--retention", "6d"))
     clocks.set(node, 8 * DAY, synchronized=True)
     wait_until(lambda: kept(site, "plant") == [], node.tail)
     assert [row["value"] for row in query(site, "plant", "SELECT value FROM pump")] == [1]
@@ -387,6 +390,99 @@ def test_one_topic_cannot_use_up_the_bound_of_its_client(site):
         topics["flood/loud"] + 1, 120 - topics["flood/loud"]]
     assert "mqtt.rejected_bytes" in after["last_discard"]["cause"] and "JSON" in after["last_discard"]["reason"]
     assert site.nodes[0].metric("millrace_mqtt_discarded_messages_total") == after["counts"]["discarded"]
+
+
+def retention(site, database):
+    return next(row["duration"] for row in query(site, database, "SHOW RETENTION POLICIES")
+                if row["name"] == "_rejected")
+
+
+def test_messages_follow_the_retention_of_their_rows_unless_they_have_their_own(site):
+    reload(site, {"topic": "aging/#", "database": "aging"})
+    must(site.run("db", "create", "aging", "--retention", "30d"))
+    with Client(port(site.nodes[0])) as client:
+        client.publish("aging/a", "{")
+    assert retention(site, "aging") == "720h0m0s"
+    must(site.run("db", "alter", "aging", "--retention", "2d"))
+    assert retention(site, "aging") == "48h0m0s"
+    query(site, "aging", "CREATE RETENTION POLICY long ON aging DURATION INF REPLICATION 1 DEFAULT")
+    assert retention(site, "aging") == "0s"
+    assert "169h" in site.run("db", "alter", "aging/_rejected", "--retention", "7d").stderr
+    must(site.run("db", "alter", "aging/_rejected", "--retention", "169h"))
+    must(site.run("db", "alter", "aging/long", "--retention", "1d"))
+    assert retention(site, "aging") == "169h0m0s"
+
+
+def test_messages_are_listed_until_they_are_replayed_or_dismissed(make_cluster):
+    site = make_cluster(nodes=3, shards=2)
+    site.environment["MILLRACE_DATABASES_REJECTED_RETENTION"] = "7d"  # As earlier releases had it.
+    first, second, _ = start(site, rules=[{"topic": "line", "format": "line"}]).nodes
+    with Client(port(first)) as client:
+        client.publish_all([("line", "1"), ("line", "2"), ("broken", "{")])
+    assert retention(site, "plant") == "168h0m0s"
+    del site.environment["MILLRACE_DATABASES_REJECTED_RETENTION"]
+    for node in site.nodes:
+        assert node.stop() == 0
+    start(site, rules=[])
+    wait_until(lambda: retention(site, "plant") == "0s", first.tail)
+    wait_problem(second, "flow_warning", "kept messages: 3 messages are neither")
+    assert replay(site) == (2, 0, 1)
+
+    leader = site.wait_leaders(lambda *_: True)
+    assert leader.stop() == 0
+    other = next(node for node in site.nodes if node.is_up())
+    remedy = wait_problem(other, "flow_warning", "kept messages: 1 message is neither")["remedy"]
+    assert "millrace mqtt replay" in remedy
+    leader.start()
+    site.wait_ready()
+    must(other.run(*shlex.split(remedy.rsplit("millrace ", 1)[1])))
+    wait_healthy(other)
+
+
+def test_the_space_is_bounded_for_all_ports_and_freed_by_a_delete(make_cluster, tmp_path):
+    site = make_cluster(nodes=1, shards=1)
+    site.environment["MILLRACE_FAULT"] = "kept.small_disk:broken:1"  # The space is 2 MiB.
+    node, chance = start(site).nodes[0], random.Random(1)
+
+    def is_kept(send):
+        before = len(query(site, "plant", "SELECT rejected FROM _rejected._messages"))
+        send()
+        return len(query(site, "plant", "SELECT rejected FROM _rejected._messages")) > before
+
+    with running(site, tmp_path, database="plant") as (_, device), Client(port(node)) as client:
+        client.publish_all([("first", "{")] + [("junk", b"\0" + chance.randbytes(50000)) for _ in range(42)])
+        must(node.run("delete", "--db", "plant/_rejected", "--table", "_messages", "--if", "topic = 'first'"))  # Seals.
+        client.publish("junk", "{")  # The site measures them again once their number changes.
+        wait_until(lambda: not is_kept(lambda: client.publish("junk", "{" * 50000)), node.tail, pause_max=1)
+        wait_problem(node, "flow_loss", "of the smallest disk")
+        wait_problem(node, "limit", "kept messages: they take")
+        wait_until(lambda: not is_kept(lambda: device.post("junk", "{" + "x" * 1000)), node.tail, pause_max=1)
+        must(node.run("delete", "--db", "plant/_rejected", "--table", "_messages", "--all"))
+        wait_until(lambda: is_kept(lambda: client.publish("junk", "{" * 50000)), node.tail)
+        wait_until(lambda: is_kept(lambda: device.post("junk", "{" + "x" * 1000)), node.tail)
+    wait_until(lambda: "limit" not in [problem["kind"] for problem in problems_of(node)[1]], node.tail)
+
+
+def test_an_empty_text_is_a_value_only_of_a_text_field(site, tmp_path):
+    def lines(database):
+        exported = must(site.run("export", "--db", database, "--table", "press")).splitlines()
+        return [line.split(" ")[1] for line in exported if not line.startswith("#")]
+
+    sent = ['{"fault":"","bar":""}', "", '{"fault":"E42","bar":1}', '{"fault":"","bar":""}', '{"bar":""}',
+            '{"fault":"","bar":2}', '{"fault":"","bar":3}', "E7", "", '{"bar":"n/a"}', '{"bar":""}',
+            '{"values":[{"id":"fault","v":"","q":true,"t":%d}]}' % (time.time() * 1000 + 60000)]
+    expected = ['bar=1,fault="E42"', 'fault=""', 'bar=2,fault=""', 'bar=3,fault=""', 'value_string="E7"',
+                'value_string=""', 'bar_string="n/a"', 'bar_string=""', 'fault=""']
+    reload(site, {"topic": "press", "database": "texts"})
+    with Client(port(site.nodes[0])) as client:
+        assert not any(client.publish_all([("press", payload) for payload in sent]))
+    assert lines("texts") == expected
+    assert query(site, "texts", "SELECT last(fault) FROM press")[0]["last"] == ""
+    with running(site, tmp_path, database="coap_texts") as (_, device):
+        assert {device.post("press", payload).code for payload in sent} == {"2.04"}
+    assert lines("coap_texts") == expected
+    must(site.run("import", "--db", "copied_texts", data=must(site.run("export", "--db", "texts"))))
+    assert lines("copied_texts") == expected
 
 
 def test_coap_requests_are_kept_and_replayed(site, tmp_path):

@@ -43,8 +43,8 @@ argument_specs:
         type: str
         default: ""
         description: >-
-          The bytes of rejected MQTT messages that a node keeps in a day for one client, such as C(32MiB). Empty keeps
-          the node's default.
+          The bytes of rejected MQTT messages that a node keeps in a day for one client, such as C(32MiB), once half
+          of their space is used. Empty keeps the node's default.
       millrace_rejected_retention:
         type: str
         default: ""

@@ -6,7 +6,8 @@
 enum { BOUND = 1000000, SIZE = 1000 };
 
 static struct dead_letter_budget budget;
-static uint64_t now_ms = 5;
+static struct dead_letter_space space;
+static uint64_t bound = BOUND, now_ms = 5;
 
 /* Offer twice as much as the process may keep. A name that `numbers` is new in each letter.
  * Returns how many thousandths of the bound were taken. */
@@ -26,7 +27,7 @@ static unsigned flood(const char *client, bool numbers_client, const char *topic
         letter.source = slice_from_text(source);
         letter.topic = slice_from_text(name);
         letter.payload.size = SIZE - dead_letter_size(&letter);
-        taken += dead_letter_budget_take(&budget, BOUND, &letter, now_ms);
+        taken += dead_letter_budget_take(&budget, space, bound, "it", &letter, now_ms) == ERR_OK;
     }
     return taken;
 }
@@ -64,8 +65,24 @@ Test(dead_letter_budget, it_starts_anew_after_a_day)
     cr_assert_eq(flood("hall", false, "pump", false), 500);
 }
 
-Test(dead_letter_budget, a_bound_of_zero_keeps_nothing)
+Test(dead_letter_budget, shares_apply_in_the_second_half_of_the_space_and_nothing_fits_beyond)
 {
-    cr_assert_not(dead_letter_budget_take(
-        &budget, 0, &(struct dead_letter){.source = {"", 0}, .topic = {"", 0}}, now_ms));
+    bound = DEAD_LETTER_BUDGET_BOUND;
+    space.bound = 20 * (uint64_t)BOUND;
+    cr_assert_eq(flood("hall", false, "pump", false), 10000 + bound / 2 / SIZE);
+    cr_assert_eq(flood("yard", false, "pump", false), bound / 2 / SIZE);
+    cr_assert_eq(flood("shop", false, "pump", false), 10000 - 2 * (bound / 2 / SIZE));
+    cr_assert(strstr(err_detail(), "smallest disk") != NULL, "%s", err_detail());
+    space.bytes = space.bound - 3 * (uint64_t)SIZE; /* They are sealed, and a little smaller. */
+    cr_assert_eq(flood("farm", false, "pump", false), 3);
+    space.bytes = 0;
+    cr_assert_eq(flood("hall", false, "pump", false), 10000);
+}
+
+Test(dead_letter_budget, a_lowered_bound_applies_in_an_empty_space)
+{
+    space.bound = 1000 * (uint64_t)BOUND;
+    cr_assert_eq(flood("hall", false, "pump", false), 500);
+    bound = 0;
+    cr_assert_eq(flood("yard", false, "pump", false), 0);
 }

@@ -45,15 +45,19 @@ Test(status_tasks, a_report_counts_until_it_is_replaced_or_too_old)
 
 Test(status_tasks, a_summary_arrives_under_the_keys_that_other_releases_know)
 {
-    struct status_tasks_summary summary = {3, true, .digest = {1, 70, INT64_MAX}};
+    struct status_tasks_summary summary = {3, true, .digest = {1, 70, INT64_MAX},
+                                           .kept = {9, true, false, 4}};
     char *report = status_tasks_report(summary, json_array(), json_object(), 1);
 
-    cr_assert_str_eq(report, "{\"rules\":3,\"no_settings\":true,\"meta_form\":1,\"meta_index\":70,"
-                             "\"meta_hash\":9223372036854775807,\"problems\":[],\"findings\":[],"
-                             "\"health\":{},\"wanted\":[],\"senders\":[]}");
+    cr_assert_str_eq(report,
+                     "{\"rules\":3,\"no_settings\":true,\"meta_form\":1,\"meta_index\":70,"
+                     "\"meta_hash\":9223372036854775807,\"kept_bound\":9,\"kept_measured\":true,"
+                     "\"kept_sealed\":false,\"kept_bytes\":4,\"problems\":[],\"findings\":[],"
+                     "\"health\":{},\"wanted\":[],\"senders\":[]}");
     cr_assert_eq(put(1, report, 1), ERR_OK);
     summary = status_tasks_summary(1, 1);
-    cr_assert(summary.lacks_settings && summary.digest.hash == INT64_MAX);
+    cr_assert(summary.lacks_settings && summary.digest.hash == INT64_MAX &&
+              summary.kept.bytes == 4);
     free(report);
 }
 

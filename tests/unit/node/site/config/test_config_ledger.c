@@ -6,7 +6,7 @@
 #include "node/api/status/problem_flow.h"
 #include "node/site/config/config_ledger.h"
 
-enum { START_S = 1798500000, WEEK_S = PROBLEM_LOSS_SHOWN_S };
+enum { START_S = 1798500000, WEEK_S = 7 * 86400 };
 
 static json_t *ledger, *findings, *list;
 static int64_t now_s;
@@ -147,31 +147,25 @@ Test(config_ledger, a_counter_of_the_site_may_begin_again)
     cr_assert_eq(lose(0, 2), 2);
 }
 
-Test(config_ledger, a_loss_expires_after_a_week_and_does_not_return)
+Test(config_ledger, a_loss_stays_until_it_is_acknowledged_and_does_not_return)
 {
+    char id[PROBLEM_ID_DIGITS + 1];
+
     cr_assert_eq(lose(1, 5), 5);
-    now_s += WEEK_S;
-    cr_assert_eq(lose(1, 5), 5);
+    (void)snprintf(id, sizeof id, "%s", problem_string(json_array_get(list, 0), "id"));
     for (int week = 0; week < 5; week++) {
-        now_s += week == 0 ? 1 : WEEK_S;
+        now_s += WEEK_S;
+        cr_assert_eq(lose(2, 0), 5);
+    }
+    cr_assert_eq(lose(1, 5), 5);
+    cr_assert_eq(config_ledger_acknowledge(ledger, findings, id, false), ERR_OK);
+    for (int week = 0; week < 5; week++) {
+        now_s += WEEK_S;
         cr_assert_eq(lose(1, 5), 0);
     }
-    cr_assert_eq(lose(1, 6), 1);
     now_s += 2 * (int64_t)WEEK_S + 1;
     cr_assert_eq(lose(2, 0), 0);
     cr_assert_eq(json_object_size(json_object_get(ledger, "losses")), 0);
-}
-
-Test(config_ledger, nothing_expires_by_an_unknown_or_earlier_time)
-{
-    now_s = 0;
-    cr_assert_eq(lose(1, 5), 5);
-    now_s = START_S;
-    cr_assert_eq(lose(2, 0), 5);
-    now_s = START_S - 3 * WEEK_S;
-    cr_assert_eq(lose(2, 0), 5);
-    now_s += WEEK_S + 1;
-    cr_assert_eq(lose(2, 0), 0);
 }
 
 Test(config_ledger, an_acknowledgment_ends_when_the_problem_grows_or_stays_away)

@@ -23,7 +23,7 @@ Test(mqtt_gap, each_lost_session_counts_and_the_period_covers_them_all)
     cr_assert(strstr(flow.loss, "the last one began at 2027-01-01T00:00:00Z"));
 }
 
-Test(mqtt_gap, the_period_covers_the_losses_of_earlier_processes_until_they_expire)
+Test(mqtt_gap, the_period_covers_the_losses_of_earlier_processes_however_old)
 {
     int64_t later_s = NEW_YEAR_S + 8 * 86400;
 
@@ -34,8 +34,8 @@ Test(mqtt_gap, the_period_covers_the_losses_of_earlier_processes_until_they_expi
     cr_assert(mqtt_gap_report_lost(&gaps, 1000, &flow) && flow.lost == 1);
     cr_assert(strstr(flow.loss, "between 2027-01-01T00:00:00Z and 2027-01-01T00:00:09Z"));
     mqtt_gap_note_lost(&gaps, (struct mqtt_gap){later_s, later_s + 1}, 2000);
-    cr_assert(mqtt_gap_report_lost(&gaps, 2000, &flow) && !strstr(flow.loss, "several"));
-    cr_assert(strstr(flow.loss, "between 2027-01-09T00:00:00Z and 2027-01-09T00:00:01Z"));
+    cr_assert(mqtt_gap_report_lost(&gaps, 2000, &flow) && strstr(flow.loss, "several"));
+    cr_assert(strstr(flow.loss, "between 2027-01-01T00:00:00Z and 2027-01-09T00:00:01Z"));
 }
 
 Test(mqtt_gap, the_period_of_copies_grows_while_its_warning_lasts)
