@@ -7,6 +7,7 @@
 
 #include "storage/base/bytes.h"
 #include "storage/base/shown_name.h"
+#include "storage/query/present.h"
 #include "storage/scan/scan.h"
 #include "storage/scan/scan_batch.h"
 #include "storage/store_damage.h"
@@ -104,7 +105,8 @@ struct known {
     struct store *store;
     const struct query *query;
     const struct last_set *set;
-    int64_t from_ns; /* Earlier values are left out. */
+    int64_t from_ns;    /* Earlier values are left out. */
+    int64_t horizon_ns; /* Only a scan can tell whether a later value gives way. */
     uint32_t fields[STORE_LAST_COLUMNS_MAX];
     struct scan_column columns[STORE_LAST_COLUMNS_MAX];
     uint32_t column_count;
@@ -142,6 +144,8 @@ static bool see(struct known *known, uint32_t column, const struct last_value *v
         return false; /* The newest value before to_ns is not known. */
     if (value->time_ns < known->from_ns)
         return true;
+    if (value->time_ns > known->horizon_ns)
+        return false;
     if ((seen->type != 0 && seen->type != value->type) || scan_group_skips(known->query, value))
         return false;
     seen->type = value->type;
@@ -346,7 +350,8 @@ static enum err encode(const struct known *known, const struct scan_limits *limi
 }
 
 /* False: only a scan can answer. */
-static bool find_known(struct store *store, const struct query *query, struct known *known)
+static bool find_known(struct store *store, const struct query *query,
+                       const struct scan_limits *limits, struct known *known)
 {
     struct cutoff cutoff;
 
@@ -356,6 +361,7 @@ static bool find_known(struct store *store, const struct query *query, struct kn
     *known = (struct known){.store = store, .query = query, .set = find_set(store, query)};
     cutoff = cutoffs_find(&store->cutoffs, slice_from_text(query->database));
     known->from_ns = cutoff.before_ns > query->from_ns ? cutoff.before_ns : query->from_ns;
+    known->horizon_ns = present_horizon(query, limits->now_ns);
     return known->set != NULL && see_series(known);
 }
 
@@ -365,7 +371,7 @@ enum err store_last_query(struct store *store, const struct query *query,
 {
     struct known known;
 
-    *ret_known = query->agg == QUERY_RAW && find_known(store, query, &known);
+    *ret_known = query->agg == QUERY_RAW && find_known(store, query, limits, &known);
     return *ret_known ? answer(&known, limits, take, arg) : ERR_OK;
 }
 
@@ -374,6 +380,6 @@ enum err store_last_aggregate(struct store *store, const struct query *query,
 {
     struct known known;
 
-    *ret_known = query->agg == QUERY_LAST && find_known(store, query, &known);
+    *ret_known = query->agg == QUERY_LAST && find_known(store, query, limits, &known);
     return *ret_known ? encode(&known, limits, out) : ERR_OK;
 }

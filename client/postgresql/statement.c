@@ -114,14 +114,27 @@ static void keep_every_row(struct draft *draft)
 
 /* ---- Clauses ---- */
 
-/* Windows would end at now() without an upper bound. */
+static bool selects_last(const struct request *request)
+{
+    ListCell *cell;
+
+    foreach (cell, request->outputs) {
+        enum partial_kind kind = ((const struct output *)lfirst(cell))->kind;
+
+        if (kind == PARTIAL_LAST || kind == PARTIAL_LAST_TIME)
+            return true;
+    }
+    return false;
+}
+
+/* Without an upper bound, windows would end at now(), and last() could skip rows that are ahead. */
 static List *list_bounds(const struct request *request)
 {
     List *terms = NIL;
 
     if (request->range.from_ns != PG_INT64_MIN || request->bin_us != 0)
         terms = lappend(terms, psprintf("time >= %s", strings_time(request->range.from_ns)));
-    if (request->range.to_ns != PG_INT64_MAX || request->bin_us != 0)
+    if (request->range.to_ns != PG_INT64_MAX || request->bin_us != 0 || selects_last(request))
         terms = lappend(terms, psprintf("time < %s", strings_time(request->range.to_ns)));
     return terms;
 }

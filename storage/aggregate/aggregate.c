@@ -36,9 +36,16 @@ enum err aggregate_new(const struct query *query, uint64_t memory_max,
     aggregate->shift_ns = query->every_ns > 0 ? query->origin_ns % query->every_ns : 0;
     if (aggregate->shift_ns < 0)
         aggregate->shift_ns += query->every_ns;
+    aggregate->horizon_ns = INT64_MAX;
     aggregate->memory_max = memory_max;
     *ret_aggregate = aggregate;
     return ERR_OK;
+}
+
+void aggregate_set_horizon(struct aggregate *aggregate, int64_t horizon_ns)
+{
+    CHECK(horizon_ns == INT64_MAX || aggregate->agg == QUERY_LAST);
+    aggregate->horizon_ns = horizon_ns;
 }
 
 bool aggregate_is_empty(const struct aggregate *aggregate)

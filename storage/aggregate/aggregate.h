@@ -47,6 +47,10 @@ MUST_CHECK enum err aggregate_new(const struct query *query, uint64_t memory_max
                                   struct aggregate **ret_aggregate);
 void aggregate_free(struct aggregate *aggregate); /* NULL is allowed. */
 
+/** Let last values beyond this present_horizon() give way to current ones, in aggregate_part() and
+ * aggregate_merge(). Initially none does. */
+void aggregate_set_horizon(struct aggregate *aggregate, int64_t horizon_ns);
+
 /** Whether it has no rows. */
 bool aggregate_is_empty(const struct aggregate *aggregate);
 /** The memory that it takes, which `memory_max` limits. */

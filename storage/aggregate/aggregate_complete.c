@@ -17,7 +17,7 @@ bool aggregate_complete_field(const struct aggregate *aggregate, uint32_t group,
     if (after == 0 || after > aggregate->fields[field].count)
         return false;
     cell = &aggregate->fields[field].cells[after - 1];
-    return cell->count > 0 &&
+    return cell->count > 0 && cell->time_ns <= aggregate->horizon_ns &&
            (aggregate->agg == QUERY_FIRST ? cell->time_ns <= edge_ns : cell->time_ns >= edge_ns);
 }
 

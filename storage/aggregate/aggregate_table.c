@@ -6,6 +6,7 @@
 
 #include "storage/aggregate/aggregate_cell.h"
 #include "storage/base/shown_name.h"
+#include "storage/query/present.h"
 
 /* ---- Memory -------------------------------------------------------------------------------- */
 
@@ -278,6 +279,15 @@ enum err aggregate_table_combine(struct aggregate *aggregate, uint32_t field_at,
     struct aggregate_field *field = &aggregate->fields[field_at];
     enum err err = aggregate_table_make_cells(aggregate, field_at);
 
+    if (err == ERR_OK && aggregate->horizon_ns != INT64_MAX && cell->count > 0 &&
+        field->cells[row].count > 0) {
+        struct aggregate_cell *known = &field->cells[row];
+
+        if (present_gives_way(aggregate->horizon_ns, cell->time_ns, known->time_ns))
+            return ERR_OK;
+        if (present_gives_way(aggregate->horizon_ns, known->time_ns, cell->time_ns))
+            known->time_ns = INT64_MIN; /* So the other one replaces it. */
+    }
     if (err == ERR_OK && aggregate_table_is_timed(aggregate, field->type))
         aggregate_timed_offer(aggregate->agg, field->type, &field->cells[row], cell->as.bits,
                               cell->time_ns);

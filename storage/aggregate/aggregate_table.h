@@ -40,7 +40,8 @@ struct aggregate_latest {
 struct aggregate {
     const struct query *query; /* Borrowed. */
     enum query_agg agg;
-    int64_t shift_ns; /* The query's origin, from 0 to every_ns - 1. */
+    int64_t shift_ns;   /* The query's origin, from 0 to every_ns - 1. */
+    int64_t horizon_ns; /* Of aggregate_set_horizon(). */
     uint64_t memory_max;
     uint64_t memory;  /* Bytes that all members below take. */
     uint64_t charged; /* Those of them that no cell owns. */

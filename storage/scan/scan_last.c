@@ -9,6 +9,8 @@
 #include "storage/base/integers.h"
 #include "storage/base/shown_name.h"
 #include "storage/catalog/catalog_run.h"
+#include "storage/query/present.h"
+#include "storage/segment/segment.h"
 
 enum {
     FEW = 64, /* With more series than this, nearly every source has some of them. */
@@ -23,13 +25,17 @@ struct scan_last_cell {
     /* The source_number() of the value's source. 0: there is no value yet. Values of one time are
      * from one period, so numbers of different periods are never compared. */
     uint32_t source;
+    /* The last log index at which it may have been stored; beyond the horizon, the first. */
+    uint64_t index;
 };
 
 void scan_last_init(struct scan_last *last, struct scan_regions *regions)
 {
-    *last = (struct scan_last){.decode = &regions->decode,
-                               .period = &regions->period,
-                               .budget = regions->limits->memory_bytes};
+    *last =
+        (struct scan_last){.decode = &regions->decode,
+                           .period = &regions->period,
+                           .budget = regions->limits->memory_bytes,
+                           .horizon_ns = present_horizon(regions->query, regions->limits->now_ns)};
 }
 
 /* Sources are numbered from 1 in each period. */
@@ -51,7 +57,7 @@ static void forget(struct scan_last *last)
     free(last->lacks);
     last->lacks = NULL;
     last->used = 0;
-    last->full = last->is_partial = false;
+    last->full = last->is_partial = last->is_ahead = false;
 }
 
 void scan_last_fini(struct scan_last *last)
@@ -133,8 +139,16 @@ static bool is_older(const struct scan_last *last, const struct scan_last_cell *
 static enum err take_value(struct scan_last *last, struct scan_last_cell *cell, int64_t time_ns,
                            uint64_t bits, const char *strings)
 {
+    const struct snapshot_source *source = last->decode->source;
+
     cell->source = source_number(last->decode);
     cell->time_ns = time_ns;
+    cell->index = source->index;
+    if (time_ns > last->horizon_ns) {
+        last->is_ahead = true;
+        if (source->segment != NULL)
+            cell->index = segment_info(source->segment)->first_index;
+    }
     if (strings != NULL)
         return set_text(last, cell, strings + (uint32_t)bits, (size_t)(bits >> 32));
     cell->bits = bits;
@@ -404,7 +418,7 @@ static enum err end_period(struct scan_last *last, struct timeline_range times,
         return no_memory();
     for (uint32_t slot = 0; slot < last->slots; slot++)
         last->lacks[slot] = lacks_value(last, slot);
-    if (last->after_period != NULL)
+    if (last->after_period != NULL && !last->is_ahead) /* It takes the values as final. */
         err = last->after_period(last->arg, last, times);
     for (uint32_t slot = 0; slot < last->slots; slot++) {
         if (last->lacks[slot])
@@ -430,7 +444,7 @@ static enum err read_period(struct scan_last *last, const struct scan_region *wh
     return scan_decode_backwards(last->decode, &region, needs_source, take_some, last);
 }
 
-enum err scan_last_region(struct scan_last *last, const struct scan_region *region)
+static enum err read_region(struct scan_last *last, const struct scan_region *region)
 {
     const uint32_t *all = last->decode->match->ids;
     struct scan_period_ids ids = {all[region->lo], all[region->hi - 1]};
@@ -452,6 +466,48 @@ enum err scan_last_region(struct scan_last *last, const struct scan_region *regi
             err = scan_period_leave(times, &left) ? end_period(last, times, &ids) : ERR_END;
     }
     return last->full || err == ERR_END ? ERR_OK : err;
+}
+
+/* Replace the values beyond the horizon by those of `before` that are later readings. */
+static void give_way(struct scan_last *last, struct scan_last *before)
+{
+    for (uint32_t column = 0; column < last->column_capacity; column++) {
+        for (uint32_t slot = 0; slot < last->slots; slot++) {
+            const struct scan_last_cell *ahead = cell_at(last, column, slot);
+            const struct scan_last_cell *other = cell_at(before, column, slot);
+            struct scan_last_cell kept;
+
+            if (ahead == NULL || other == NULL || ahead->time_ns <= last->horizon_ns ||
+                present_is_after(last->horizon_ns, other->time_ns) || other->index < ahead->index)
+                continue;
+            kept = *other;
+            before->cells[column][slot] = *ahead; /* That frees its text. */
+            last->cells[column][slot] = kept;
+            last->is_partial = true;
+        }
+    }
+}
+
+enum err scan_last_region(struct scan_last *last, const struct scan_region *region)
+{
+    struct scan_region earlier;
+    struct scan_last before;
+    enum err err = read_region(last, region);
+
+    if (err != ERR_OK || last->full || !last->is_ahead || region->from_ns > last->horizon_ns)
+        return err;
+    earlier = *region;
+    earlier.last_ns = last->horizon_ns;
+    before = (struct scan_last){.decode = last->decode,
+                                .period = last->period,
+                                .budget = last->budget - last->used,
+                                .horizon_ns = INT64_MAX};
+    err = read_region(&before, &earlier);
+    last->full = before.full;
+    if (err == ERR_OK && !before.full)
+        give_way(last, &before);
+    scan_last_fini(&before);
+    return err;
 }
 
 /* ---- Too many groups ----------------------------------------------------------------------- */

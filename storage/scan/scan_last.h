@@ -12,6 +12,9 @@
  *   - A few values of a head block are looked up one by one (block_newest.h), without decoding the
  *     others.
  *
+ * If a value is beyond the horizon (present.h), a second search finds those before it. The log
+ * indexes of their sources tell which of the two was stored later, as far as that is still known.
+ *
  * Thread   The scan's.
  */
 #ifndef STORAGE_SCAN_SCAN_LAST_H
@@ -42,9 +45,12 @@ struct scan_last {
     struct block_newest block; /* The head block in which values are looked for one by one. */
     uint32_t slots;            /* Series of the region. */
     int64_t known_ns; /* The time of the oldest value once all are found, INT64_MIN before. */
-    bool *lacks;     /* Owned: by slot, whether older periods are read. NULL in the first period. */
-    bool is_partial; /* `after_period` has given up a series that lacked a value. */
-    uint64_t rows;   /* Rows that were read since `known_ns` was computed. */
+    bool *lacks; /* Owned: by slot, whether older periods are read. NULL in the first period. */
+    /* `after_period` has given up a series that lacked a value, or a value has given way. */
+    bool is_partial;
+    int64_t horizon_ns; /* Of present_horizon(). */
+    bool is_ahead;      /* A value is after it. */
+    uint64_t rows;      /* Rows that were read since `known_ns` was computed. */
 };
 
 void scan_last_init(struct scan_last *last, struct scan_regions *regions);

@@ -20,6 +20,7 @@
 #include "storage/base/metric.h"
 #include "storage/base/probe.h"
 #include "storage/query/columns.h"
+#include "storage/query/present.h"
 
 enum {
     ASK_AGAIN_MS = 50,
@@ -762,6 +763,10 @@ enum err query_start(struct worker *worker, struct message_query *message,
             aggregate_new(&run->message.query, aggregate_max(worker->node), &run->merge.aggregate);
         if (err != ERR_OK)
             free(run);
+        else if (message->query.agg == QUERY_LAST)
+            aggregate_set_horizon(
+                run->merge.aggregate,
+                present_horizon(&message->query, site_time_now(&worker->node->time)));
     }
     if (err != ERR_OK) {
         message_query_fini(message);

@@ -3,6 +3,7 @@
 #include "node/query/core/time_weighted.h"
 #include "storage/base/integers.h"
 #include "storage/query/marker.h"
+#include "storage/query/present.h"
 
 enum { EMPTY_WINDOWS_MAX = 4 }; /* After this many, it searches for the next row. */
 
@@ -174,7 +175,10 @@ static enum err send_request(struct series_load *load, struct job_env *env, enum
     query->skip_nan = load->want->stage != SERIES_PROBES;
     query->from_ns = load->at_ns;
     query->to_ns = load->want->to_ns;
-    query->every_ns = query->origin_ns = 0;
+    query->every_ns = 0;
+    query->origin_ns = query->agg == QUERY_LAST && query->to_ns == INT64_MAX && load->want->has_end
+                           ? PRESENT_HAS_END
+                           : 0;
     if (windows->every_ns > 0 && !seeks_next_row(load)) {
         struct windows_stretch stretch = windows_stretch(windows, load->at_ns);
 

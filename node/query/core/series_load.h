@@ -54,6 +54,7 @@ struct series_want {
      * without windows, from_ns, or 0 if that is unbounded. */
     bool own_times;
     bool ignores_windows; /* The whole time range is one window. */
+    bool has_end;         /* The statement has named `to_ns`, even if that is INT64_MAX. */
     /* Set by the load: */
     bool begun;
     unsigned caveats; /* For `rule` to point to. The caller resets it. */

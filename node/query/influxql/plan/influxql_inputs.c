@@ -126,6 +126,7 @@ static void want_input(const struct influxql_plan *plan, const struct influxql_i
 
     want->own_times = input->aggregate >= INFLUXQL_AGG_SAMPLE ||
                       (alone && plan->windows.every_ns == 0 && influxql_call_selects(input));
+    want->has_end = plan->has_end;
     want->rule = (struct collect_rule){.field = name_of(input),
                                        .marker = stops_at_markers ? input->marker.name : NULL,
                                        .weights = input->weights,

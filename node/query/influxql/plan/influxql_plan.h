@@ -92,6 +92,7 @@ struct influxql_plan {
     const char *const **databases;
     uint32_t table_count;
     int64_t from_ns, to_ns; /* As in struct query; from_ns < to_ns. */
+    bool has_end;           /* The statement names an end time, even if that is INT64_MAX. */
     struct windows windows; /* Without GROUP BY time(), every_ns is 0. Its zone is that of tz(). */
     const char **groups;    /* The tags of GROUP BY: sorted, distinct, and ending with NULL. */
     uint32_t group_count;

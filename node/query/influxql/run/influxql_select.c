@@ -74,7 +74,8 @@ static void set_times(struct influxql_plan *plan)
         plan->from_ns = from_ns > plan->from_ns ? from_ns : plan->from_ns;
         plan->to_ns = to_ns < plan->to_ns ? to_ns : plan->to_ns;
     }
-    if (plan->to_ns == INT64_MAX && plan->windows.every_ns > 0 && !has_end(&plan->where))
+    plan->has_end = has_end(&plan->where);
+    if (plan->to_ns == INT64_MAX && plan->windows.every_ns > 0 && !plan->has_end)
         plan->to_ns = plan->with->env->now_ns + 1;
 }
 
