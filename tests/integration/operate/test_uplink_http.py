@@ -80,7 +80,7 @@ def test_lines_have_the_tag_and_only_what_line_protocol_can_say(mock, tmp_path):
         target.must("claim")
         reply = target.store(['pump,site=aft a=-999,b=5u,c=9223372036854775808u,d="x\\"y" 1', "pump a=-999 2"],
                              ["fan on=t 3"])
-    assert mock.requests[1:] == [("/write?db=fleet", "Token secret", [
+    assert mock.requests[1:] == [("/write?db=fleet&precision=ns", "Token secret", [
         'pump,site=ship\\ 7,site_=aft b=5i,d="x\\"y" 1', "pump,site=ship\\ 7,site_=aft c=9223372036854775808u 1",
         "fan,site=ship\\ 7 on=true 3"])]
     assert (reply.lines, reply.stored) == (["unwritable pump 1 2 2"], 4)
@@ -219,7 +219,8 @@ def test_a_server_that_accepts_nothing_loses_no_rows(mock, target, status):
     mock.respond = lambda lines: status
     reply = target.send(page("a", 10))
     assert (reply.code, reply.settled, reply.lines) == ("denied" if status == 401 else "unavailable", 0, [])
-    assert f"status {status}" in reply.detail and {path for path, _, _ in mock.requests} == {"/write?db=fleet"}
+    assert f"status {status}" in reply.detail
+    assert {path for path, _, _ in mock.requests} == {"/write?db=fleet&precision=ns"}
 
 
 def test_a_lone_bad_line_is_refused_even_where_an_empty_request_is(mock, target):

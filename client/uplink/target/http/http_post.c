@@ -35,6 +35,7 @@ struct http_post {
     /* Secrets that a server may echo, and that no message may show. The first one is the token. */
     char token[TARGET_TOKEN_SIZE];
     struct http_transfer_url url;
+    char *address; /* Owned: the URL that is requested. */
     struct slice secrets[SECRETS_MAX];
     size_t secret_count;
 
@@ -216,7 +217,7 @@ static enum err start(struct http_post *post)
     return http_transfer_start(post->pool,
                                &(struct http_transfer_request){.ops = &ops,
                                                                .ctx = post,
-                                                               .url = options->to,
+                                                               .url = post->address,
                                                                .headers = slice_from_text(headers),
                                                                .is_post = true,
                                                                .body = bytes_text(&post->body),
@@ -355,6 +356,26 @@ static enum err check_url(struct http_post *post, const struct target_options *o
     return err;
 }
 
+/* Unless the unit is named, a Millrace site refuses some times of 1970, and InfluxDB 3 moves them. */
+static enum err name_precision(struct http_post *post, const char *to)
+{
+    const char *query = post->url.query;
+    int size = (int)strcspn(to, "#");
+    bool is_named = query != NULL &&
+                    (strncmp(query, "precision=", 10) == 0 || strstr(query, "&precision=") != NULL);
+    const char *pair =
+        strstr(post->url.path, "/write_lp") != NULL ? "precision=nanosecond" : "precision=ns";
+
+    if (asprintf(&post->address, "%.*s%s%s", size, to,
+                 is_named                                ? ""
+                 : memchr(to, '?', (size_t)size) != NULL ? "&"
+                                                         : "?",
+                 is_named ? "" : pair) >= 0)
+        return ERR_OK;
+    post->address = NULL;
+    return err_set(ERR_NO_MEMORY, "a URL");
+}
+
 /* ---- Creating and freeing ------------------------------------------------------------------- */
 
 enum err http_post_new(struct target *target, struct pace *pace, struct http_post **ret_post)
@@ -367,6 +388,8 @@ enum err http_post_new(struct target *target, struct pace *pace, struct http_pos
     post->target = target;
     post->pace = pace;
     err = check_url(post, &target->options);
+    if (err == ERR_OK)
+        err = name_precision(post, target->options.to);
     if (err == ERR_OK)
         err = http_transfer_pool_new(1, &post->pool);
     if (err != ERR_OK) {
@@ -384,5 +407,6 @@ void http_post_free(struct http_post *post)
     http_transfer_pool_free(post->pool);
     http_transfer_url_fini(&post->url);
     bytes_fini(&post->body);
+    free(post->address);
     free(post);
 }
