@@ -12,6 +12,7 @@
 /* It comes first, since it removes macros of libcoap that would break our headers. */
 #include "client/gateway/gateway_coap_port.h"
 
+#include "client/common/formats/stamps.h"
 #include "client/common/payload/payload.h"
 #include "client/common/payload/payload_build.h"
 #include "client/common/protocol/dead_letter_budget.h"
@@ -129,7 +130,6 @@ struct gateway_coap {
     /* The confirmable responses in the period that ends at `period_ms`. */
     uint32_t confirmable;
     uint64_t period_ms;
-    int64_t next_ns; /* The earliest arrival time of the next request. */
     struct line row;
     struct gateway_coap_recent recent;
     struct dead_letter_budget budget;
@@ -516,10 +516,8 @@ static int64_t stamp(struct gateway_coap *coap, struct gateway_coap_exchange *ex
 {
     int64_t now_ns = 0;
 
-    if (exchange->arrival_ns == 0 && gateway_lease_time(coap->clock, &now_ns)) {
-        exchange->arrival_ns = now_ns > coap->next_ns ? now_ns : coap->next_ns;
-        coap->next_ns = exchange->arrival_ns + BODY_MAX;
-    }
+    if (exchange->arrival_ns == 0 && gateway_lease_time(coap->clock, &now_ns))
+        exchange->arrival_ns = stamps_reserve(now_ns, BODY_MAX);
     return exchange->arrival_ns;
 }
 

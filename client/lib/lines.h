@@ -9,13 +9,19 @@
 #define CLIENT_LIB_LINES_H
 
 #include "client/common/formats/line_protocol.h"
+#include "client/common/formats/stamps.h"
 #include "client/lib/client.h"
 
 struct lines {
     struct line_parser parser;
     /* Owned. It takes over 50 KB, too much for the stack of an unknown program. */
     struct line *line;
-    int64_t now_ns; /* The time for lines that have none. Set by the caller. */
+    /* How the user names a unit, as for epoch_check_bare(); NULL: one was named. */
+    const char *unit_option;
+    /* For lines without a timestamp. Each piece of the text is a batch. */
+    struct stamps stamps;
+    const struct names *names; /* Only its address is used: it has numbered the batch's series. */
+    struct stamps_fields *fields; /* Owned. NULL until a line lacks a timestamp. */
     uint64_t rows, bad;
     /* Called for each bad line, with its number. err_detail() says what is wrong. */
     void (*on_bad)(void *ctx, uint32_t number);
@@ -23,8 +29,9 @@ struct lines {
     void *ctx;
 };
 
-/** Set up. After ERR_NO_MEMORY lines_fini() is not needed. */
-MUST_CHECK enum err lines_init(struct lines *lines, int64_t unit_ns);
+/** Set up. If `unit_ns` is 0, timestamps are nanoseconds, and one that plainly has another unit is
+ * refused with a hint at `unit_option`. After ERR_NO_MEMORY lines_fini() is not needed. */
+MUST_CHECK enum err lines_init(struct lines *lines, int64_t unit_ns, const char *unit_option);
 void lines_fini(struct lines *lines);
 
 /**
@@ -36,9 +43,8 @@ void lines_fini(struct lines *lines);
 MUST_CHECK enum err lines_write(struct lines *lines, struct millrace *m, const char *text,
                                 size_t size, bool more, size_t *ret_used);
 
-/** Write the row of a parsed line, at `default_ns` if it has no time. Returns the errors of
- * client_write_row(), and those of wrong names. */
-MUST_CHECK enum err lines_write_row(struct millrace *m, const struct line *line,
-                                    int64_t default_ns);
+/** For a caller that parses lines itself: check the unit of a line's timestamp, or set `time_ns`.
+ * Call stamps_fini() before each piece of the text. ERR_INVALID, ERR_LIMIT, ERR_NO_MEMORY. */
+MUST_CHECK enum err lines_date(struct lines *lines, struct millrace *m, struct line *line);
 
 #endif

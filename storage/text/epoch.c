@@ -3,6 +3,9 @@
 #include <inttypes.h>
 #include <stdio.h>
 
+#include "storage/base/clk.h"
+#include "storage/text/quote.h"
+
 #define BILLION INT64_C(1000000000)
 
 bool epoch_doubt(int64_t time_ns, int64_t unit_ns, char out[EPOCH_DOUBT_SIZE])
@@ -15,6 +18,19 @@ bool epoch_doubt(int64_t time_ns, int64_t unit_ns, char out[EPOCH_DOUBT_SIZE])
                        "%" PRId64 " is read as a time in 1970; it looks like --precision %s",
                        time_ns / unit_ns, epoch_unit_name(likely_ns));
     return likely_ns != 0;
+}
+
+enum err epoch_check_bare(int64_t time_ns, const char *option)
+{
+    int64_t likely_ns = time_ns < EPOCH_BARE_END_NS ? epoch_likely_unit(time_ns) : 0;
+
+    if (likely_ns == 0 || clk_wall_ns() < BILLION * 365 * 86400)
+        return ERR_OK;
+    return err_set(ERR_INVALID,
+                   "timestamp %" PRId64 " is read as nanoseconds, which is %s: specify %s%s for "
+                   "%s, or %sns to store it in 1970",
+                   time_ns, quote_time(time_ns).text, option, epoch_unit_name(likely_ns),
+                   quote_time(time_ns * likely_ns).text, option);
 }
 
 static bool has_digit(struct slice text, size_t at)

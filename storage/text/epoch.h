@@ -39,6 +39,18 @@ static inline const char *epoch_unit_name(int64_t unit_ns)
  * it. */
 bool epoch_doubt(int64_t time_ns, int64_t unit_ns, char out[EPOCH_DOUBT_SIZE]);
 
+/* From here on, epoch_check_bare() accepts all times. */
+#define EPOCH_BARE_END_NS (EPOCH_2100_S * 1000000)
+
+/**
+ * Check a row's timestamp that was read as nanoseconds only because its writer has named no unit.
+ * `option` is how to name one, such as "precision=". While this machine's own clock is in 1970, so
+ * may be those of its writers, and every timestamp passes.
+ *
+ * Errors  ERR_INVALID: it has another likely unit.
+ */
+MUST_CHECK enum err epoch_check_bare(int64_t time_ns, const char *option);
+
 /**
  * Read [-]digits[.digits] exactly. A comma may replace the point. If `unit_ns` is 0, the number is
  * read in its likely unit.

@@ -19,10 +19,10 @@ class Clocks:
     def file(self, node):
         return self.dir / f"node{node.number}.clock"
 
-    def set(self, node, ahead_s, slept_s=0, synchronized=False):
+    def set(self, node, ahead_s, slept_s=0, synchronized=False, coarse=False):
         self.file(node).touch()
         with open(self.file(node), "r+b") as file:
-            file.write(struct.pack("=qqq", int(ahead_s), slept_s, synchronized))
+            file.write(struct.pack("=qqqq", int(ahead_s), slept_s, synchronized, coarse))
 
     def environment(self, node):
         return {"LD_PRELOAD": str(self.dir / "clock.so"), "CLOCK_SHIFT_FILE": str(self.file(node)),

@@ -134,6 +134,9 @@ class Node:
 
     def write(self, path, lines):
         """Store lines that have timestamps. Like an agent, it retries when the site is too busy for them."""
+        if "precision=" not in path and "/v3/" not in path:  # Tests often count from 1970.
+            path += ("&" if "?" in path else "?") + "precision=ns"
+
         def is_stored():
             status, body = self.post(path, lines.encode())
             assert status in (204, 503), body

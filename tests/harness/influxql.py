@@ -74,8 +74,8 @@ def last_column(node, database, q):
 def write(port: int, database: str, lines: list[str]) -> None:
     def is_taken() -> bool:
         with contextlib.suppress(urllib.error.HTTPError):
-            urllib.request.urlopen(f"http://127.0.0.1:{port}/write?db={database}", "\n".join(lines).encode(),
-                                   TIMEOUT).close()
+            urllib.request.urlopen(f"http://127.0.0.1:{port}/write?db={database}&precision=ns",
+                                   "\n".join(lines).encode(), TIMEOUT).close()
             return True
         return False
     wait_until(is_taken, "the rows are refused")

@@ -88,7 +88,8 @@ class Place(End):
                 for (table, tags, moment, field), value in found.items()}
 
     def store(self, rows: Values, database: Optional[str] = None) -> bool:
-        return bool(self.run("write", "-", "--db", database or self.database, data=lines_of(rows)).returncode == 0)
+        return bool(self.run("write", "-", "--precision", "ns", "--db", database or self.database,
+                             data=lines_of(rows)).returncode == 0)
 
     def lost_windows(self) -> Any:
         return statuses(self.cluster).get("sums", {}).get("lost")

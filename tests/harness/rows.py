@@ -31,7 +31,7 @@ def post_rows(node, first, count):
 
 def post_times(node, database, times, series=20):
     text = "".join(f"d,k=k{i % series} v={i}i {at}\n" for i, at in enumerate(times))
-    return node.post(f"/write?db={database}", text.encode())
+    return node.post(f"/write?db={database}&precision=ns", text.encode())
 
 
 def fill(cluster, turns=4, count=5000):

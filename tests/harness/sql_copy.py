@@ -104,7 +104,7 @@ class Copy:
         self.sql, self.rng = sql, random.Random(seed)
         rows = make_rows(self.rng, count)
         self.times = list(rows)
-        done = cluster.run("write", "--db", "copy", "--encoding", "bytes", text=False,
+        done = cluster.run("write", "--db", "copy", "--precision", "ns", "--encoding", "bytes", text=False,
                            data=b"".join(map(line_of, rows, rows.values())))
         assert done.returncode == 0, done.stderr
         sql("CALL millrace.attach(%s, 'copy')", cluster.natives())

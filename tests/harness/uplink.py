@@ -41,7 +41,7 @@ class End:
         return wait_success(lambda: self.run(*arguments, **options))
 
     def write(self, lines, database=None):
-        self.admin("write", "-", "--db", database or self.database, data=lines)
+        self.admin("write", "-", "--precision", "ns", "--db", database or self.database, data=lines)
 
     def export(self, *options, database=None):
         """Sorted lines of line protocol; none for a table that does not exist yet."""

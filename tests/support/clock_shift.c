@@ -1,8 +1,8 @@
 /*
  * An LD_PRELOAD library that lets a test set the clocks of one process, through the file
- * $CLOCK_SHIFT_FILE. The file holds three i64: the seconds to add to the wall clock, the seconds
- * spent suspended, and whether NTP synchronizes the clock. Nothing here allocates memory, because
- * the allocator itself reads clocks.
+ * $CLOCK_SHIFT_FILE. The file holds four i64: the seconds to add to the wall clock, the seconds
+ * spent suspended, whether NTP synchronizes the clock, and whether the wall clock shows only whole
+ * seconds. Nothing here allocates memory, because the allocator itself reads clocks.
  */
 #include <fcntl.h>
 #include <stdint.h>
@@ -14,7 +14,7 @@
 #include <unistd.h>
 
 struct shift {
-    int64_t wall_s, slept_s, synchronized;
+    int64_t wall_s, slept_s, synchronized, coarse;
 };
 
 static const struct shift none;
@@ -38,6 +38,8 @@ int clock_gettime(clockid_t id, struct timespec *now)
         return -1;
     if (id == CLOCK_REALTIME || id == CLOCK_REALTIME_COARSE)
         now->tv_sec += shift->wall_s;
+    if (id == CLOCK_REALTIME && shift->coarse)
+        now->tv_nsec = 0;
     if (id == CLOCK_BOOTTIME)
         now->tv_sec += shift->slept_s;
     return 0;

@@ -156,7 +156,7 @@ static void doubt_time(struct store_run *run, uint32_t number)
     const struct line *line = run->lines.line;
     char doubt[EPOCH_DOUBT_SIZE];
 
-    if (!run->doubted && line->has_time &&
+    if (run->lines.parser.time_unit_ns > 1 && !run->doubted && line->has_time &&
         epoch_doubt(line->time_ns, run->lines.parser.time_unit_ns, doubt)) {
         run->doubted = true;
         note(run, number, doubt);
@@ -236,17 +236,20 @@ static enum err import_lines(struct store_run *run, struct slice text, bool more
 {
     struct line_parser *parser = &run->lines.parser;
     struct line *line = run->lines.line;
-    int64_t now_ns = clk_wall_ns();
     struct intake_typed typed = {line, .any_bytes = run->encoding == ENCODING_BYTES};
     struct slice head = {0};
     enum err err = ERR_OK;
 
+    stamps_fini(&run->lines.stamps);
     line_parser_feed(parser, text.data, text.size, parser->lines);
     parser->more = more;
     parser->encoding = run->encoding;
     while (err == ERR_OK && (err = parse_line(run, &head, &typed.continues)) != ERR_END) {
+        if (err == ERR_OK && !line->has_time && !is_storing(run))
+            line->time_ns = millrace_now();
+        else if (err == ERR_OK)
+            err = lines_date(&run->lines, run->m, line);
         if (err == ERR_OK) {
-            line->time_ns = line->has_time ? line->time_ns : now_ns;
             doubt_time(run, parser->number);
             typed.line = parser->number;
             err = intake_take(run->intake, run->step, &typed);
@@ -270,7 +273,6 @@ static enum err store_lines(void *ctx, struct slice text, bool more, size_t *ret
     if (run->options->is_import)
         return import_lines(run, text, more, ret_used);
     run->m->encoding = run->encoding;
-    run->lines.now_ns = clk_wall_ns();
     return lines_write(&run->lines, run->m, text.data, text.size, more, ret_used);
 }
 
@@ -556,7 +558,7 @@ static enum err begin_text(struct store_run *run)
 
     dump_reset(&run->dump);
     lines_fini(&run->lines);
-    err = lines_init(&run->lines, run->read.unit_ns != 0 ? run->read.unit_ns : 1);
+    err = lines_init(&run->lines, run->read.unit_ns, "--precision ");
     run->lines.on_bad = on_bad_line;
     run->lines.on_row = on_good_line;
     run->lines.ctx = run;

@@ -33,17 +33,18 @@ static bool parse_switch(const char *value, bool initial, bool *ret_value)
     return value[0] == '\0' || strcmp(value, "true") == 0 || strcmp(value, "false") == 0;
 }
 
-static enum err read_precision(const struct http_conn *conn, int64_t *ret_unit_ns)
+static enum err read_precision(const struct http_conn *conn, struct ingest_options *options)
 {
     char value[HTTP_URL_MAX + 1];
 
     if (!http_parameter(conn, "precision", value))
         memcpy(value, "?", 2);
-    *ret_unit_ns = conn->write.dialect == HTTP_V3 ? LINE_TIME_GUESSED : 1;
+    options->time_unit_ns = conn->write.dialect == HTTP_V3 ? LINE_TIME_GUESSED : 1;
+    options->lacks_unit = value[0] == '\0' && conn->write.dialect != HTTP_V3;
     if (value[0] == '\0' || (conn->write.dialect == HTTP_V3 && strcmp(value, "auto") == 0))
         return ERR_OK;
-    *ret_unit_ns = time_unit(conn->write.dialect, value);
-    if (*ret_unit_ns == 0)
+    options->time_unit_ns = time_unit(conn->write.dialect, value);
+    if (options->time_unit_ns == 0)
         return err_set(ERR_INVALID, "invalid precision: %s",
                        conn->write.dialect == HTTP_V3
                            ? "use auto, nanosecond, microsecond, millisecond or second"
@@ -110,7 +111,7 @@ static enum err begin(struct http_conn *conn)
         !http_access_allows(conn, ACCESS_WRITER, (struct slice){database, strlen(database)}))
         return ERR_DENIED;
     if (err == ERR_OK)
-        err = read_precision(conn, &options.time_unit_ns);
+        err = read_precision(conn, &options);
     if (err == ERR_OK)
         err = read_manner(conn);
     if (err == ERR_OK)

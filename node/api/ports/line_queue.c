@@ -33,7 +33,9 @@ struct line_piece {
     uint32_t refusals;   /* How often a shard has rejected a block with its rows. */
     uint32_t slot_bytes; /* The memory of its ingest request. */
     uint64_t again_ms;   /* When to retry. */
-    int64_t came_ns;     /* When it arrived, by site_time_now(). */
+    /* The times for its lines, reserved when it arrived. The count is 0 if the time was unknown. */
+    int64_t first_time_ns;
+    uint64_t time_count;
     size_t size;
     char text[];
 };
@@ -155,6 +157,15 @@ static void count_slot(struct line_piece *piece)
     piece->queue->slot_bytes += piece->slot_bytes;
 }
 
+/* Each attempt gives a line the same time, so that it is not stored twice. */
+static void reserve_times(struct line_piece *piece)
+{
+    uint64_t count = 2 + piece->size / (sizeof "t v=1\n" - 1);
+
+    if (ingest_reserve_times(piece->queue->ingest, count, &piece->first_time_ns))
+        piece->time_count = count;
+}
+
 /* Begin an attempt to store a piece. A permanent error is only noted here, because the owner must
  * not be called back from inside line_queue_add(). */
 static void try_piece(struct line_piece *piece)
@@ -181,9 +192,10 @@ static void try_piece(struct line_piece *piece)
         err = database_list_resolve(
             queue->worker, (struct slice){options.database, strlen(options.database)}, &storage);
     options.database = storage.text;
-    if (piece->came_ns <= SITE_TIME_UNKNOWN)
-        piece->came_ns = site_time_now(&queue->worker->node->time);
-    options.came_ns = piece->came_ns;
+    if (piece->time_count == 0)
+        reserve_times(piece);
+    options.first_time_ns = piece->first_time_ns;
+    options.time_count = piece->time_count;
     if (err == ERR_OK)
         err = decode_lines_begin(queue->ingest, &options, done_cb, piece, &piece->request);
     if (err == ERR_OK) {
@@ -281,11 +293,8 @@ bool line_queue_add(struct line_queue *queue, const struct line_source *source, 
         line_source_drop(source, size, "no memory");
         return false;
     }
-    *piece = (struct line_piece){.queue = queue,
-                                 .source = *source,
-                                 .owner = owner,
-                                 .came_ns = site_time_now(&queue->worker->node->time),
-                                 .size = size};
+    *piece = (struct line_piece){.queue = queue, .source = *source, .owner = owner, .size = size};
+    reserve_times(piece);
     if (head.size > 0)
         memcpy(piece->text, head.data, head.size);
     if (tail.size > 0)

@@ -114,7 +114,7 @@ static enum err put(struct messages *messages, struct line_run *run)
         return err_set(ERR_INVALID,
                        "the message contains more than one line: send one message per row");
     if (!request->row->has_time)
-        ingest_stamp(request, request->row);
+        request->row->has_time = ingest_time_alone(request, &request->row->time_ns);
     err = put_row(messages, series);
     while (err == ERR_TYPE_CONFLICT && payload != NULL) {
         for (uint32_t i = 0; i < request->row->field_count; i++)

@@ -237,12 +237,12 @@ INLINE bool read_time(struct slice line, const char *at, int64_t unit_ns, int64_
            line_parse_scale_time((int64_t)time, unit_ns, ret_time_ns);
 }
 
-static bool choose_time(struct ingest_request *request, bool stamps, uint32_t number,
-                        int64_t *ret_time_ns)
+INLINE bool choose_time(struct ingest_run *rows, const struct cached_series *series, bool stamps,
+                        uint32_t number, int64_t *ret_time_ns)
 {
     if (stamps)
-        return ingest_reserve_times(request->ingest, 1, ret_time_ns);
-    *ret_time_ns = ingest_default_time(request, number);
+        return ingest_time_alone(rows->request, ret_time_ns);
+    *ret_time_ns = ingest_run_time(rows, series, number);
     return true;
 }
 
@@ -272,7 +272,7 @@ void line_run_put(struct line_run *run, const struct line_parser *parser, bool s
             break;
         if (end < line.data + line.size
                 ? !read_time(line, end, unit_ns, &time_ns)
-                : !choose_time(run->request, stamps, *numbers.next, &time_ns))
+                : !choose_time(rows, series, stamps, *numbers.next, &time_ns))
             break;
         if (!put_row(rows, series, time_ns, numbers))
             break;

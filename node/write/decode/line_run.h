@@ -44,7 +44,7 @@ void line_run_begin(struct line_run *run, struct ingest_request *request, const 
                     uint32_t count);
 
 /** Store lines from `at` on, up to the first that needs the parser. With `stamps`, lines without a
- * timestamp get theirs as from ingest_stamp(). `parser` has the unit of time and the limit. */
+ * timestamp get theirs from ingest_time_alone(). `parser` has the unit of time and the limit. */
 void line_run_put(struct line_run *run, const struct line_parser *parser, bool stamps,
                   struct line_run_numbers numbers);
 

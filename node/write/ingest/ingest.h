@@ -78,9 +78,13 @@ typedef void (*ingest_done_cb)(void *ctx, const struct ingest_result *result);
 struct ingest_options {
     const char *database; /* Copied. */
     int64_t time_unit_ns; /* The precision of the timestamps in the input. */
-    int64_t came_ns;      /* The timestamp for rows without one; 0 or less: now. */
-    bool is_stream;       /* The rows are unrelated, so each gets a nanosecond of its own. */
-    bool has_encoding;    /* Otherwise databases.encoding applies. */
+    bool lacks_unit;      /* The writer has named none, so epoch_check_bare() applies. */
+    /* The range of stamps_reserve() for rows without a timestamp, with which a retry gives them the
+     * same times. If `time_count` is 0, they get the current time. */
+    int64_t first_time_ns;
+    uint64_t time_count;
+    bool is_stream;    /* The rows are unrelated, so each gets a nanosecond of its own. */
+    bool has_encoding; /* Otherwise databases.encoding applies. */
     enum encoding encoding;
     struct allowance *allowance; /* The client's; NULL: there are no limits. */
     bool skips_series_rate;      /* The client's limit for new series does not apply. */
@@ -110,7 +114,7 @@ void ingest_abandon(struct ingest_request *request);
  * may until it has decoded all its input. NULL stands for a request that has not begun. */
 uint32_t ingest_request_bytes(const struct ingest_request *request);
 
-/** Reserve `count` consecutive nanoseconds of the site's time, which this worker gives to no other
+/** Reserve `count` consecutive nanoseconds of the site's time, which this node gives to no other
  * row. False: the time is unknown. */
 MUST_CHECK bool ingest_reserve_times(struct ingest *ingest, uint64_t count, int64_t *ret_first_ns);
 

@@ -20,6 +20,7 @@
 #define NODE_WRITE_INGEST_INGEST_DECODER_H
 
 #include "client/common/formats/line_protocol.h"
+#include "client/common/formats/stamps.h"
 #include "node/settings/options.h"
 #include "node/write/ingest/block_sender.h"
 #include "node/write/ingest/ingest.h"
@@ -94,11 +95,12 @@ struct ingest_request {
     struct writer_timing *writer; /* As in struct ingest_options. */
     uint64_t deadline_ms;         /* Until when its rows may wait for others; 0: they may not. */
     uint32_t patience_ms;         /* That of its writer. */
-    int64_t time_unit_ns;
-    bool is_stream;
-    bool has_converted; /* ingest_fit() has converted one of its values. */
-    int64_t now_ns;     /* The timestamp for rows without one: site_time_now(). */
-    int64_t oldest_ns;  /* Earlier rows are beyond the database's retention. */
+    bool lacks_unit, is_stream;   /* As in struct ingest_options. */
+    bool has_converted;           /* ingest_fit() has converted one of its values. */
+    int64_t now_ns;               /* When its input arrived, by site_time_now(). */
+    struct stamps stamps; /* The times of its rows without one. The series are the cache's tags. */
+    uint32_t removals;    /* That of the cache, for which those tags are valid. */
+    int64_t oldest_ns;    /* Earlier rows are beyond the database's retention. */
     /* The database's index in the worker's schema; UINT32_MAX: it is not there yet. */
     uint32_t database_at;
     struct slice database; /* Points into `database_name`. */
@@ -199,18 +201,16 @@ static inline bool ingest_is_fatal(enum err err)
     return err == ERR_NO_MEMORY || err == ERR_DISK_FULL || err == ERR_UNAVAILABLE;
 }
 
-/** Stamp a row with the site's time. One worker never assigns the same time twice. While the site's
- * time is unknown, the row stays without a timestamp, and ingest_put() waits for it. */
-void ingest_stamp(struct ingest_request *request, struct line *row);
-
-/** The timestamp that ingest_put() gives to row `number` if it has none: that of its request,
- * truncated to the request's precision. */
-int64_t ingest_default_time(const struct ingest_request *request, uint32_t number);
-
 /** Count `rows` as rejected, and list the error if it is among the first by its `number`.
  * `original` is the input to show with it. */
 void ingest_reject(struct ingest_request *request, uint32_t number, enum err code, const char *text,
                    struct slice original, uint32_t rows);
+
+/* ---- Assigned times (ingest_time.c) -------------------------------------------------------- */
+
+/** Get the site's time for a row that shares it with no other. False: it is unknown, and
+ * ingest_put() will wait for it. */
+MUST_CHECK bool ingest_time_alone(struct ingest_request *request, int64_t *ret_time_ns);
 
 /* ---- Declaring ahead (ingest_types.c) ------------------------------------------------------ */
 

@@ -39,6 +39,9 @@ struct ingest_run {
      * Each table has its own, so equal addresses also mean the same table. */
     uint32_t count;
     struct block_number numbers[LINE_FIELDS_MAX];
+    /* The fields of the last row without a timestamp, and the `serial` of their names; 0: none. */
+    uint64_t undated_serial;
+    struct stamps_fields undated;
 };
 
 /** Begin a run, after ingest_begin_rows(). NULL: the next row of the request needs ingest_put(). */
@@ -63,6 +66,22 @@ static inline void ingest_run_set_count(struct ingest_run *run, uint32_t count)
         run->count = count;
         run->serial++;
     }
+}
+
+/* The part of ingest_run_time() for a row that is unlike the last one (ingest_time.c). */
+int64_t ingest_time_of_run(struct ingest_run *run, const struct cached_series *series,
+                           uint32_t number);
+
+/** Assign a time to the row whose fields were just set. `number` is as for ingest_put(). */
+static inline int64_t ingest_run_time(struct ingest_run *run, const struct cached_series *series,
+                                      uint32_t number)
+{
+    int64_t time_ns;
+
+    if (run->undated_serial == run->serial &&
+        stamps_try(&run->request->stamps, series->tag, &run->undated, &time_ns))
+        return time_ns;
+    return ingest_time_of_run(run, series, number);
 }
 
 /* The series' number in the builder, or the one that it would get. */

@@ -193,6 +193,7 @@ static void evict(struct series_cache *cache, uint32_t rank)
     uint32_t number = cache->by_age[rank];
 
     cache->generation += is_in_use(cache, chunk);
+    cache->removals++;
     announce_removal(cache, chunk);
     for (uint32_t i = 0; i < chunk->count; i++) {
         const struct cached_series *entry = &chunk->entries[i];
@@ -258,6 +259,7 @@ static void forget_all(struct series_cache *cache)
     cache->chunk_count = cache->live_count = 0;
     cache->in_turn = false;
     cache->generation++;
+    cache->removals++;
 }
 
 /* ---- Life cycle ---------------------------------------------------------------------------- */
@@ -639,7 +641,8 @@ static struct cached_field describe_field(char *name, size_t size, enum field_ty
         is_text &= (unsigned char)name[i] >= ' ' && name[i] != '\\';
         is_plain &= name[i] != ' ' && name[i] != ',' && name[i] != '=';
     }
-    return (struct cached_field){name, (uint32_t)size, (uint8_t)type, is_text, is_text && is_plain};
+    return (struct cached_field){name,    (uint32_t)size,      (uint8_t)type,
+                                 is_text, is_text && is_plain, 0};
 }
 
 static enum err add_field(struct series_cache *cache, struct cached_table *table, uint32_t guess,
@@ -668,7 +671,7 @@ static enum err add_field(struct series_cache *cache, struct cached_table *table
         guess = table->field_count;
     memmove(fields + guess + 1, fields + guess, (table->field_count - guess) * sizeof *fields);
     fields[guess] = describe_field(name, field.size, type);
-    table->field_count++;
+    fields[guess].number = (uint8_t)table->field_count++;
     cache->bytes += field.size;
     index_field(cache, table, guess);
     return ERR_OK;

@@ -40,9 +40,10 @@
 struct cached_field {
     char *name; /* Owned. It keeps its address as long as its table is cached. */
     uint32_t name_size;
-    uint8_t type;  /* enum field_type */
-    bool is_text;  /* The name is UTF-8 without control characters and backslashes. */
-    bool is_plain; /* It is such text, and line protocol has it without escapes. */
+    uint8_t type;   /* enum field_type */
+    bool is_text;   /* The name is UTF-8 without control characters and backslashes. */
+    bool is_plain;  /* It is such text, and line protocol has it without escapes. */
+    uint8_t number; /* How many fields its table had before it. Unlike its place, this is fixed. */
 };
 
 struct cached_table {
@@ -123,6 +124,7 @@ struct series_cache {
     uint64_t serial;        /* That of the newest chunk. */
     uint64_t layout_serial; /* That of the newest layout in use. */
     uint32_t overflows;     /* Counts the chunks that were evicted for new entries. */
+    uint32_t removals;      /* Changes whenever series leave. Those that return get new tags. */
     uint32_t generation;    /* Changes when the cache is emptied, or loses what is in use. */
     uint64_t forgets;       /* That of the schema from which the types are. */
     series_cache_in_use_cb in_use;

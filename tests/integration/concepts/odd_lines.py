@@ -96,7 +96,7 @@ def write(port: int, database: str, number: int) -> bool:
 
 
 def row(number: int, table: str, tags: dict[str, str], fields: dict[str, Any], time_ns: int) -> list[Any]:
-    now = abs(time_ns - time.time_ns()) < 2 * UNITS["h"] and time_ns % UNITS[LINES[number][1]] == 0
+    now = abs(time_ns - time.time_ns()) < 2 * UNITS["h"]
     return [table.replace(f"t{number:03}_", "@"), tags, fields, "now" if now else time_ns]
 
 

@@ -153,10 +153,10 @@ class Plant:
             return self.node().run("export", "--db", "trial", "--table", "means").stdout
 
         wait_success(lambda: self.node().run("db", "create", "trial"))
-        wait_success(lambda: self.node().run("write", "--db", "trial", "-", data="probe v=1 1000000000\n"))
+        wait_success(lambda: self.node().run("write", "--db", "trial", "--precision", "s", data="probe v=1 1\n"))
         wait_success(lambda: self.node().run("query", TRIAL))
         wait_until(lambda: "mean=1" in export(), export, pause_max=0.5)
-        wait_success(lambda: self.node().run("write", "--db", "trial", "-", data="probe v=2 2000000000\n"))
+        wait_success(lambda: self.node().run("write", "--db", "trial", "--precision", "s", data="probe v=2 2\n"))
         wait_success(lambda: self.node().run("db", "drop", "trial", "--yes"))
 
     def play_week(self):

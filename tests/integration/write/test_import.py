@@ -105,7 +105,8 @@ def test_an_export_of_victoriametrics(site):
 
 
 @pytest.mark.parametrize("command, data, code, said", [
-    ("write", "t v=1 1769860800\n", 0, "like --precision s"),
+    ("write", "t v=1 1769860800\n", 1, "specify --precision s"),
+    ("write --precision ms", "t v=1 1769860800\n", 0, "like --precision s"),
     ("import --precision s", "t v=1 1769860800000\n", 1, "like --precision ms"),
     ("write", "time,v\n", 1, "--format csv"),
     ("import --table t", "PK\3\4....", 1, "save it as CSV"),

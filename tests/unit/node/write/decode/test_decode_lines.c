@@ -90,6 +90,36 @@ Test(decode_lines, numbers_lines_behind_a_pause_rightly)
 
 /* ---- Times ------------------------------------------------------------------------------- */
 
+/* A series that returns to the cache has a new tag, and would pass for one without rows. */
+Test(decode_lines, an_eviction_gives_later_lines_another_time)
+{
+    struct ingest_request *request;
+    int64_t common_ns;
+
+    answer_at_once = true;
+    open_ingest();
+    give(begin(false), "t v=0i 1\n", true);
+    settle();
+    request = begin(false);
+    give(request, "t v=1i\n", false);
+    common_ns = request->stamps.common_ns;
+    for (unsigned i = 0; i < CACHE_CHUNK; i++) {
+        char line[32];
+
+        (void)snprintf(line, sizeof line, "t,k=%u v=%ui\n", i, 3 + i);
+        give(request, line, false);
+    }
+    cr_assert_eq(request->stamps.common_ns, common_ns);
+    (void)series_cache_limit(&ingest->cache, 0);
+    (void)series_cache_limit(&ingest->cache, 1 << 20);
+    give(request, "t v=2i\n", false);
+    cr_assert_gt(request->stamps.common_ns, common_ns);
+    give(request, "", true);
+    settle();
+    expect_stored(0, 3 + CACHE_CHUNK);
+    close_ingest();
+}
+
 Test(decode_lines, refuses_times_too_far_ahead)
 {
     char text[100];
