@@ -204,10 +204,9 @@ struct millrace_import {
  * layout's `tags` is NULL, columns that match a tag of the table are tags too, unless they hold
  * floats or also match a field.
  *
- * A row that would overwrite an earlier row of the stream fails with MILLRACE_INVALID if `tags` is
- * NULL, and causes a warning otherwise. There are also warnings for timestamps that seem to have
- * another unit or time zone, for strings that may be meant as tags or numbers, and for rows that
- * are too far out of order to be checked batch by batch.
+ * These fail with MILLRACE_INVALID: a row that would overwrite an earlier row of the stream, one
+ * that is too far out of order to be checked batch by batch, and timestamps that plainly have
+ * another unit or time zone. Strings that may be meant as tags or numbers cause a warning.
  */
 MILLRACE_API enum millrace_code millrace_import_arrow(struct millrace *m,
                                                       const struct millrace_layout *layout,

@@ -262,25 +262,27 @@ def check_guards(db, source):
             db.write_frame("press", source(frame))
         assert caught.value.rows_taken == db.counts.written == 0
         assert not rows(db, "SHOW FIELD KEYS") and not rows(db, "SELECT * FROM press")
-    with pytest.warns(millrace.DataWarning, match="row 1 .* as row 0, and overwrites it") as said:
-        db.write_frame("last", source(presses()), tags=[])
-    assert len(said) == 1 and said[0].filename == __file__
-    assert rows(db, "SELECT machine FROM last") == [(T + n, "c") for n in range(4)]
+    with pytest.raises(millrace.InvalidError, match="row 1: .* as row 0 .* or drop one of the two"):
+        db.write_frame("press", source(presses()), tags=[])
 
     assert db.write_frame("press", source(presses()), tags=["machine"]) == 12
     assert db.write_frame("press", source(presses(temp=range(12)))) == 12  # The table's tag, and its type.
     assert rows(db, "SELECT count(temp), sum(temp) FROM press WHERE machine::tag = 'a'") == [(0, 4, 18.0)]
-    with pytest.warns(millrace.DataWarning, match='"machine" is stored as a string field'):
+    with pytest.warns(millrace.DataWarning, match='"machine" is stored as a string field') as said:
         db.write_frame("one", source(presses()[:1]))
+    assert len(said) == 1 and said[0].filename == __file__
     for temp in "20,5", ["---"] + ["20.5"] * 11:
         with pytest.warns(millrace.DataWarning, match='"temp" is stored as strings, not numbers'):
             db.write_frame("comma", source(presses(temp=temp)), tags=["machine"])
 
     seconds = pd.DataFrame({"time": [T // S], "v": [1.5]})
-    with pytest.warns(millrace.DataWarning, match='1970: .* precision, probably "s"'):
+    with pytest.raises(millrace.InvalidError, match=r'row 0: column "time": .*1970.* the precision s\b'):
         db.write_frame("early", source(seconds))
-    with pytest.warns(millrace.DataWarning, match='1970: .* their unit, probably "s"'):
+    with pytest.raises(millrace.InvalidError, match="1970: .* their unit, probably s,"):
         db.write_frame("early", source(seconds.assign(time=pd.to_datetime(seconds["time"]))))
+    assert not rows(db, "SELECT v FROM early")
+    db.write_frame("early", source(seconds), precision="ns")
+    assert rows(db, "SELECT v FROM early") == [(T // S, 1.5)]
     for kind in "int64", "int32", "float64":
         db.write_frame("epoch", source(seconds.astype({"time": kind})), precision="s")
     assert rows(db, "SELECT v FROM epoch") == [(T // S * S, 1.5)]
@@ -289,7 +291,7 @@ def check_guards(db, source):
     with pytest.raises((TypeError, millrace.InvalidError), match='column "time" .* parse'):
         db.write_frame("text", source(seconds.assign(time="2026-01-05 08:00")))
     for name in "Time (CET)", "Time, GMT+01:00":
-        with pytest.warns(millrace.DataWarning, match="names a time zone"):
+        with pytest.raises(millrace.InvalidError, match="names a time zone"):
             db.write_frame("zone", source(pd.DataFrame({name: pd.to_datetime([T]), "v": [1.5]})), time=name)
         db.write_frame("zone", source(pd.DataFrame({name: pd.to_datetime([T], utc=True), "v": [1.5]})), time=name)
 
@@ -302,8 +304,8 @@ def test_pandas_frames_have_the_guards(db):
     check_guards(db, lambda frame: frame)
     with pytest.raises(millrace.InvalidError, match='such as "machine"'):
         db.write_frame("grouped", presses().groupby(["machine", "time"]).mean())
-    with pytest.raises(millrace.DataWarning, match="overwrites"):  # As an error, it comes before the first row.
-        db.write_columns("none", [2, 1, 2], {"v": [1, 2, 3]})
+    with pytest.raises(millrace.DataWarning, match="strings"):  # As an error, it comes before the first row.
+        db.write_columns("none", [1, 2], {"v": ["1", "2"]})
     assert not rows(db, "SELECT * FROM none")
 
 
@@ -383,14 +385,14 @@ def test_a_converted_number_does_not_declare_a_field_that_another_client_has_dro
 
 
 @strict
-def test_every_call_with_a_numeric_time_has_a_precision_and_a_warning(db):
+def test_every_call_with_a_numeric_time_refuses_another_unit_without_a_precision(db):
     ms = T // S * 1000
     for call in (lambda **unit: db.write("t", {"v": 1}, time=ms, **unit),
                  lambda **unit: db.write_lines(f"t v=1i {ms + 1}\n", **unit),
                  lambda **unit: db.write_columns("t", [ms + 2], {"v": [1]}, **unit),
                  lambda **unit: db.promql("t_v", ms, **unit),
                  lambda **unit: db.promql_range("t_v", ms, ms, 1, **unit)):
-        with pytest.raises(millrace.DataWarning, match='probably "ms"'):
+        with pytest.raises(millrace.InvalidError, match="1970.* precision.ms"):
             call()
         assert (result := call(precision="ms")) in (None, 1) or len(result) == 1
     db.write("t", {"v": 1}, time=ms / 1000 + 0.25, precision="s")
@@ -613,6 +615,38 @@ def test_forked_child_is_told_to_connect_and_exit_flushes(db, address):
     assert rows(db, "SELECT v FROM t") == [(1, 1), (2, 2)]
 
 
+@pytest.mark.parametrize("end", ["pass", "del db", "sys.exit(0)"])
+def test_a_script_whose_queued_rows_fail_exits_with_1(db, address, tmp_path, end):
+    db.query(f"CREATE DATABASE {address.rpartition('/')[2]} WITH DURATION 1d")
+    script = f"""if True:
+        import atexit, sys
+        atexit.register(print, "handler")
+        import millrace
+        file = open(sys.argv[2], "w")
+        file.write("unflushed")
+        db = millrace.connect(sys.argv[1] + "?linger=1h")
+        db.write("t", {{"v": 1}})
+        db.write("t", {{"v": 2}}, time=1)
+        {end}"""
+    said = run(sys.executable, "-c", script, address, tmp_path / "file")
+    assert said.returncode == 1 and "was not closed" in said.stderr, said.stderr
+    assert said.stdout == "handler\n" and (tmp_path / "file").read_text() == "unflushed"
+
+
+def test_rows_without_a_time_replace_no_value(db, monkeypatch):
+    monkeypatch.setattr("time.time_ns", lambda: T)
+    lines = 't,a=1,b=2 v=1i\nt,a=2 v=2i\nt,b=2,a=1 s="x,v=1 y"\nt,b=2,a=1 v=3i\nt,a=2 w=0,v=4i\n'
+    assert db.write_lines(lines, precision="s") == 5
+    (first, *_), *_ = found = rows(db, "SELECT v, s FROM t")
+    assert sorted(found, key=lambda row: row[1]) == [
+        (first, 1, "x,v=1 y"), (first, 2, None), (first + 1, 3, None), (first + 1, 4, None)]
+    for number in range(0, 400, 2):
+        db.write("u", {"v": number})
+        db.write_lines(f"u v={number + 1}i", flush=False)
+    db.flush()
+    assert [value for _, value in rows(db, "SELECT v FROM u")] == list(range(400))
+
+
 def test_result_outlives_its_client(db):
     db.write_lines("t v=1 1")
     result = db.query("SELECT v FROM t")
@@ -660,8 +694,9 @@ def test_connection_string_with_tls_and_a_token(tmp_path):
             assert said.returncode == 2 and "connection string" in said.stderr and token not in said.stderr
         must(node.run("role", "set", "sensor", "writer"))
         with millrace.connect(own, token=must(node.run("token", "add", "sensor")).strip()) as db:
-            with pytest.warns(millrace.DataWarning, match="cannot read the tag keys"):
-                db.write_frame("t", pd.DataFrame({"time": [2], "v": [2]}))  # The field has floats.
+            with pytest.raises(millrace.DeniedError, match="cannot read the tag keys.*specify the tags"):
+                db.write_frame("t", pd.DataFrame({"time": [2], "v": [2]}))
+            db.write_frame("t", pd.DataFrame({"time": [2], "v": [2]}), tags=[])  # The field has floats.
         if not IS_NATIVE:
             with pytest.raises(millrace.UnavailableError, match="certificate is not trusted"):
                 millrace.connect(http_url(site), token=token)

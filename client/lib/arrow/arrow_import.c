@@ -29,7 +29,6 @@ struct import {
     const struct millrace_import *options;
     struct arrow_write *writing; /* Owned. */
     bool tags_open;              /* The caller has not specified the tags. */
-    struct err_note tags_error;  /* Why the tags of the table are unknown, if they are. */
 
     struct ArrowArray *batches; /* Owned: the batches that are read, but not yet written. */
     uint32_t batch_count, batch_capacity;
@@ -37,7 +36,6 @@ struct import {
     bool may_repeat;
     struct arrow_repeats repeats;
 
-    bool warned_unit, warned_repeat, warned_incomplete;
     /* For each string field, the values sampled so far, and those of them that look numeric. */
     uint8_t texts[FIELD_COUNT_MAX], numbers[FIELD_COUNT_MAX];
 };
@@ -65,8 +63,7 @@ static struct quote name_of(const struct arrow_input *input)
 
 /* ---- Columns ------------------------------------------------------------------------------- */
 
-/* Query the table's tags. *ret_tags stays NULL if it has none, or if the site does not reveal
- * them. */
+/* Query the table's tags. *ret_tags stays NULL if it has none. */
 static enum err query_tags(struct import *import, struct millrace_result **ret_tags)
 {
     struct millrace *m = import->writing->m;
@@ -77,11 +74,8 @@ static enum err query_tags(struct import *import, struct millrace_result **ret_t
 
     if (err == ERR_OK || err == ERR_NOT_FOUND)
         return ERR_OK;
-    err = err_set(err, "cannot read the tag keys of the table: %s", millrace_last_error(m));
-    if (err == ERR_CANCELED || err == ERR_TIMEOUT || err == ERR_UNAVAILABLE)
-        return err;
-    err_save(&import->tags_error, err); /* A client may write without the permission to read. */
-    return ERR_OK;
+    return err_set(err, "cannot read the tag keys of the table: %s; specify the tags",
+                   millrace_last_error(m));
 }
 
 static bool is_listed(const struct millrace_result *tags, const char *name)
@@ -168,19 +162,14 @@ static bool names_zone(const char *name)
     return letters >= 3 && strcmp(open + letters, "T)") == 0;
 }
 
-static enum err check_columns(const struct import *import)
+static enum err check_zone(const struct arrow_input *time)
 {
-    const struct arrow_write *writing = import->writing;
-    enum err err = ERR_OK;
-
-    if (import->tags_error.code != ERR_OK)
-        err = warn(import, "%s; specify the tags", import->tags_error.detail);
-    if (err == ERR_OK && writing->time->lacks_zone && names_zone(writing->time->name))
-        err = warn(import,
-                   "column \"%s\" names a time zone, but its timestamps have none and are read as "
-                   "UTC: give them their zone",
-                   name_of(writing->time).text);
-    return err;
+    if (!time->lacks_zone || !names_zone(time->name))
+        return ERR_OK;
+    return err_set(ERR_INVALID,
+                   "column \"%s\" names a time zone, but its timestamps have none and would be "
+                   "read as UTC: give them their zone",
+                   name_of(time).text);
 }
 
 /* A CSV reader yields strings for a column with decimal commas, or with one word among numbers. */
@@ -244,22 +233,20 @@ static enum err check_time(struct arrow_write *writing, void *ctx)
     struct import *import = ctx;
     bool is_bare = writing->unit_ns == 0 && writing->time->unit_ns == 0;
     bool is_converted = writing->unit_ns == 0 && writing->time->unit_ns == 1 && writing->row == 0;
-    int64_t likely_ns =
-        (is_bare || is_converted) && !import->warned_unit ? epoch_likely_unit(writing->time_ns) : 0;
-    enum err err = ERR_OK;
 
-    if (likely_ns > 1) {
-        import->warned_unit = true;
-        err = warn(import,
-                   "column \"%s\": %" PRId64 " is read as nanoseconds, which is a time in 1970: "
-                   "%s, probably \"%s\"",
-                   name_of(writing->time).text, writing->time_ns,
-                   is_bare ? "specify the precision"
-                           : "convert the numbers to timestamps with their unit",
-                   epoch_unit_name(likely_ns));
+    if ((is_bare || is_converted) && writing->time_ns < EPOCH_BARE_END_NS &&
+        epoch_check_bare(writing->time_ns, "the precision ") != ERR_OK) {
+        if (is_bare)
+            return err_wrap(ERR_INVALID, "column \"%s\"", name_of(writing->time).text);
+        return err_set(ERR_INVALID,
+                       "column \"%s\": timestamp %" PRId64 " ns is in 1970: convert the numbers "
+                       "to timestamps with their unit, probably %s, or specify the precision ns to "
+                       "store it in 1970",
+                       name_of(writing->time).text, writing->time_ns,
+                       epoch_unit_name(epoch_likely_unit(writing->time_ns)));
     }
-    if (err != ERR_OK || import->may_repeat)
-        return err;
+    if (import->may_repeat)
+        return ERR_OK;
     return arrow_repeats_extend(&import->repeats, writing->series, writing->time_ns,
                                 &import->may_repeat);
 }
@@ -289,12 +276,6 @@ static enum err report_repeat(struct import *import, uint64_t earlier)
                     list_fields(writing, FIELD_UINT, likely);
     enum err err;
 
-    import->warned_repeat = true;
-    if (!import->tags_open)
-        return warn(import,
-                    "row %" PRIu64 " has the same tags and timestamp as row %" PRIu64
-                    ", and overwrites it; the last such row is kept",
-                    writing->row, earlier);
     /* A program that handles the error may go on to query, so the database is created as by any
      * other write. No field gets a type, since it may turn out to be a tag. */
     err = client_declare_nothing(writing->m, names_table_of(writing->m->names, writing->series));
@@ -302,8 +283,7 @@ static enum err report_repeat(struct import *import, uint64_t earlier)
         return err;
     return err_set(ERR_INVALID,
                    "it has the same timestamp as row %" PRIu64 " and would overwrite it: specify "
-                   "the tags that distinguish rows%s%s, or an empty list of tags to keep the "
-                   "later row",
+                   "the tags that distinguish rows%s%s, or drop one of the two",
                    earlier, has_hint ? ", such as " : "", likely);
 }
 
@@ -322,20 +302,19 @@ static enum err check_repeat(struct arrow_write *writing, void *ctx)
     uint64_t earlier = writing->row;
     enum err err = ERR_OK;
 
-    for (size_t i = 0; i < writing->value_count && err == ERR_OK && !import->warned_repeat; i++) {
+    for (size_t i = 0; i < writing->value_count && err == ERR_OK; i++) {
         value.field = writing->places[i];
         value.bits = bits_of(&writing->values[i]);
         err = arrow_repeats_add(&import->repeats, &value, &earlier);
         if (err == ERR_OK && earlier != writing->row)
             err = report_repeat(import, earlier);
     }
-    if (err != ERR_OK || !import->repeats.is_incomplete || import->warned_incomplete)
+    if (err != ERR_OK || !import->repeats.is_incomplete)
         return err;
-    import->warned_incomplete = true;
-    return warn(import,
-                "row %" PRIu64 " is out of time order, and the stream is too long to check "
-                "whether such rows overwrite earlier ones: sort it by time, or load it into memory",
-                writing->row);
+    return err_set(
+        ERR_INVALID,
+        "it is out of time order, and the stream is too long to check "
+        "whether such rows overwrite earlier ones: sort it by time, or load it into memory");
 }
 
 static enum err mark_row(struct arrow_write *writing, void *ctx)
@@ -373,7 +352,7 @@ static enum err check_repeats(struct import *import, uint64_t first_row)
     }
     for (bool more = true; more && err == ERR_OK;) {
         err = visit_batches(import, first_row, check_repeat);
-        more = !import->warned_repeat && arrow_repeats_next_pass(&import->repeats);
+        more = arrow_repeats_next_pass(&import->repeats);
     }
     return err;
 }
@@ -383,7 +362,7 @@ static enum err write_batches(struct import *import)
     uint64_t first_row = import->writing->row;
     enum err err = visit_batches(import, first_row, check_time);
 
-    if (err == ERR_OK && import->may_repeat && !import->warned_repeat)
+    if (err == ERR_OK && import->may_repeat)
         err = check_repeats(import, first_row);
     for (uint32_t i = 0; i < import->batch_count && err == ERR_OK; i++) {
         err = arrow_write_bind(import->writing, &import->batches[i]);
@@ -423,7 +402,7 @@ static enum err import_stream(struct import *import, const struct millrace_layou
         return arrow_write_stream_error(stream, number);
     err = assign_roles(import, *layout, &schema);
     if (err == ERR_OK)
-        err = check_columns(import);
+        err = check_zone(import->writing->time);
     while (err == ERR_OK && !end) {
         err = read_batches(import, stream, &end);
         if (err == ERR_OK)

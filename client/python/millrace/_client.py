@@ -1,17 +1,15 @@
 """The connection to a site."""
 import os
-import re
 import sys
 import threading
 import time as clock
 import urllib.parse
-import warnings
 import weakref
 from collections.abc import Callable, Iterable, Mapping
 from typing import Any, Literal, NamedTuple, TypeVar
 
 from . import _columns, _params, _transport, _values
-from ._errors import Error, InvalidError, TypeConflictError, warn_data, warn_query
+from ._errors import Error, InvalidError, TypeConflictError, report_unclosed, warn_data, warn_query
 from ._results import Result, Stream
 from ._transport import Transport
 from ._values import Duration, Precision, Time
@@ -21,7 +19,6 @@ Path = str | os.PathLike[str]
 Params = Mapping[str, Any]
 _T = TypeVar("_T")
 
-_LAST_TIMESTAMP = re.compile(rb" (\d+)\s*\Z")
 _FOREVER_MS = 2**32 - 1
 
 
@@ -64,7 +61,7 @@ def _close_abandoned(transport: Transport, handle: object, lock: Any, process: i
         with lock:
             transport.close(handle)
     except Error as error:
-        warnings.warn(f"a millrace.Client was not closed, and may have lost rows: {error}", RuntimeWarning)
+        report_unclosed(error)
 
 
 def _timeout_ms(timeout: Duration | None, otherwise: int) -> int:
@@ -147,7 +144,7 @@ class Client:
         values = [(name, plain) for name, value in fields.items() if (plain := _values.field(name, value)) is not None]
         pairs = [(name, text) for name, value in tags.items() if (text := _values.tag(name, value))] if tags else []
         unit = _values.unit_ns(precision)
-        at = clock.time_ns() if time is None else _values.time_ns(time, unit)
+        at = self._transport.reserve_time() if time is None else _values.time_ns(time, unit)
         try:
             self._call(self._transport.write, table, pairs, values, at)
         except TypeConflictError as conflict:
@@ -160,12 +157,9 @@ class Client:
     def write_lines(self, lines: str | bytes, *, precision: Precision | None = None, flush: bool = True) -> int:
         """Write line protocol, and return the number of rows. Valid lines are taken even if others raise an error.
 
-        Timestamps are nanoseconds, unless `precision` names another unit.
+        Without `precision`, timestamps are nanoseconds, and a line is invalid if it plainly has another unit.
         """
-        unit, end = _values.unit_ns(precision), lines[-64:]
-        if not unit and (last := _LAST_TIMESTAMP.search(end.encode() if isinstance(end, str) else end)):
-            _values.bare_ns(int(last[1]))
-        return self._write(flush, self._transport.write_lines, lines, unit or 1)
+        return self._write(flush, self._transport.write_lines, lines, _values.unit_ns(precision))
 
     def write_columns(self, table: str, time: Iterable[Any], fields: Mapping[str, Iterable[Any]],
                       tags: Mapping[str, Any] | None = None, *, precision: Precision | None = None,
@@ -194,7 +188,7 @@ class Client:
         match a tag of the table. All other columns are fields. Missing values are left out, and a row without any
         value is skipped. With `flush`, the call returns when all rows are acknowledged.
 
-        Rows that would overwrite each other raise InvalidError, or with explicit `tags` issue a DataWarning.
+        Rows that would overwrite each other raise InvalidError.
         """
         names = None if tags is None else (tags,) if isinstance(tags, str) else tuple(tags)
         unit, pandas = _values.unit_ns(precision), sys.modules.get("pandas")

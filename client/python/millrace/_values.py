@@ -7,9 +7,10 @@ import math
 import numbers
 import operator
 import sys
+import time
 from typing import TYPE_CHECKING, Any, Literal, Union
 
-from ._errors import InvalidError, warn_data
+from ._errors import InvalidError
 
 if TYPE_CHECKING:
     import numpy
@@ -49,9 +50,14 @@ def unit_ns(precision: Precision | None) -> int:
     return _UNITS_NS[precision] if precision else 0
 
 
+def clock_is_in_1970() -> bool:
+    """If so, a time in 1970 may well be this machine's."""
+    return time.time_ns() < 365 * 86400 * 10**9
+
+
 def likely_unit(number: int) -> str | None:
-    """The unit, other than nanoseconds, in which a number is a plausible time."""
-    if _YEAR_1990_S <= number < _YEAR_2100_S * 10**6:
+    """The unit, other than nanoseconds, that a number plainly has."""
+    if _YEAR_1990_S <= number < _YEAR_2100_S * 10**6 and not clock_is_in_1970():
         for name, unit in _UNITS_NS.items():
             if _YEAR_1990_S <= number * unit // 10**9 < _YEAR_2100_S:
                 return name
@@ -59,10 +65,10 @@ def likely_unit(number: int) -> str | None:
 
 
 def bare_ns(number: int) -> int:
-    """Take a number without a unit as nanoseconds. Warn if it is plausible in another, as `millrace import` does."""
+    """Take a number without a unit as nanoseconds, unless it plainly has another."""
     if name := likely_unit(number):
-        warn_data("the timestamp is read as nanoseconds, which is a time in 1970: "
-                  f'specify the precision, probably "{name}"')
+        raise InvalidError(f"timestamp {number} is read as nanoseconds, which is in 1970: specify the precision "
+                           f"{name}, or the precision ns if you mean 1970")
     return number
 
 

@@ -236,6 +236,13 @@ static PyObject *write_one(PyObject *module, PyObject *args)
     return ok ? Py_NewRef(Py_None) : NULL;
 }
 
+static PyObject *reserve_time(PyObject *module, PyObject *unused)
+{
+    (void)module;
+    (void)unused;
+    return PyLong_FromLongLong(millrace_now());
+}
+
 static PyObject *write_lines(PyObject *module, PyObject *args)
 {
     struct native_client *client;
@@ -269,6 +276,7 @@ static PyObject *version(PyObject *module, PyObject *unused)
 
 static PyMethodDef methods[] = {
     {"version", version, METH_NOARGS, NULL},
+    {"reserve_time", reserve_time, METH_NOARGS, NULL},
     {"connect", connect_client, METH_VARARGS, NULL},
     {"close", close_client, METH_O, NULL},
     {"flush", flush, METH_VARARGS, NULL},

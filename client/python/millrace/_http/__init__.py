@@ -17,7 +17,7 @@ from typing import Any
 
 from .._columns import Column
 from .._errors import InvalidError
-from . import arrow, frames, settings
+from . import arrow, frames, settings, stamps
 from . import query as queries
 from .nodes import Nodes
 from .query import Live, Request
@@ -47,6 +47,10 @@ def version() -> str:
         return importlib.metadata.version("millrace")
     except importlib.metadata.PackageNotFoundError:  # The folder was copied, not installed.
         return "unknown"
+
+
+def reserve_time() -> int:
+    return stamps.reserve(1)
 
 
 def connect(address: str, database: str | None, /) -> Client:

@@ -15,7 +15,7 @@ import re
 from collections.abc import Callable, Iterator
 from typing import Any, NamedTuple
 
-from .._errors import Error, InvalidError, TimedOutError, UnavailableError, make
+from .._errors import Error, InvalidError, make
 from .._values import likely_unit
 from . import arrow, lines
 from .arrow import Batch, Field
@@ -117,11 +117,8 @@ class _Import:
         names = {column.name for column in columns if column.kind != FLOAT} - {self._target.time, *tags}
         try:
             listed = {row[0] for row in first_columns(self._nodes, f"SHOW TAG KEYS FROM {table}")} if names else set()
-        except (TimedOutError, UnavailableError):
-            raise
-        except Error as error:  # A client may write without the permission to read.
-            self._warn("tags", f"cannot read the tag keys of the table: {error}; specify the tags")
-            return tags
+        except Error as error:
+            raise make(error.code, f"cannot read the tag keys of the table: {error}; specify the tags") from None
         return tags + [name for name in sorted(names & listed)
                        if not first_columns(self._nodes, f"SELECT {quote(name)}::field FROM {table} LIMIT 1")]
 
@@ -160,8 +157,8 @@ class _Import:
         if not self._fields:
             raise InvalidError("there is no field: all columns are tags or the time")
         if columns[self._time].format.endswith(":") and _names_zone(target.time):
-            self._warn("zone", f'column "{target.time}" names a time zone, but its timestamps have none and are read '
-                               "as UTC: give them their zone")
+            raise _bad_column(target.time, "names a time zone, but its timestamps have none and would be read as UTC: "
+                                           "give them their zone")
 
     # ---- Slices -----------------------------------------------------------------------------------------------------
 
@@ -202,26 +199,24 @@ class _Import:
         """pandas.to_datetime() takes numbers as nanoseconds too. Of such timestamps only the first is checked, because
         relative times that begin at 0 pass through the suspicious ranges."""
         column = self._columns[self._time]
-        if self._target.unit_ns or "unit" in self._warned or column.unit_ns > 1:
+        if self._target.unit_ns or column.unit_ns > 1:
             return
-        for time in part.times if not column.unit_ns else part.times[:1] if part.row == 0 else []:
+        times = part.times if not column.unit_ns else part.times[:1] if part.row == 0 else []
+        for row, time in enumerate(times, part.row):
             if time and (unit := likely_unit(time)):
-                remedy = ("convert the numbers to timestamps with their unit" if column.unit_ns else
-                          "specify the precision")
-                return self._warn("unit", f'column "{column.name}": {time} is read as nanoseconds, which is a time in '
-                                          f'1970: {remedy}, probably "{unit}"')
+                remedy = (f"convert the numbers to timestamps with their unit, probably {unit}, or specify" if
+                          column.unit_ns else f"specify the precision {unit}, or")
+                raise InvalidError(f'row {row}: column "{column.name}": timestamp {time} ns is in 1970: {remedy} the '
+                                   "precision ns to store it in 1970")
 
     def _report_repeat(self, row: int, earlier: int) -> None:
-        if self._target.tags is not None:
-            return self._warn("repeat", f"row {row} has the same tags and timestamp as row {earlier}, and overwrites "
-                                        "it; the last such row is kept")
         fields = [self._columns[at] for at in self._fields]
         strings, signed, unsigned = ([f'"{field.name}"' for field in fields if field.kind == kind]
                                      for kind in (STRING, INTEGER, UNSIGNED))
         likely = (strings or signed or unsigned)[:_HINTS_MAX]
         raise InvalidError(f"row {row}: it has the same timestamp as row {earlier} and would overwrite it: specify the "
-                           f"tags that distinguish rows{', such as ' if likely else ''}{', '.join(likely)}, or an "
-                           "empty list of tags to keep the later row")
+                           f"tags that distinguish rows{', such as ' if likely else ''}{', '.join(likely)}, or "
+                           "drop one of the two")
 
     def _check_repeats(self, part: _Slice, twice: set[_Key] | None) -> None:
         """Only the keys in `twice` can repeat. For a stream it is None, and values are forgotten in time."""
@@ -239,9 +234,9 @@ class _Import:
                 self._seen[key] = values, itertools.repeat(row)
                 if twice is None and self._spans.extend(*key) and (span := self._dropped.get(key[0])):
                     if span[0] <= key[1] <= span[1]:
-                        self._warn("incomplete", f"row {row} is out of time order, and the stream is too long to check "
-                                                 "whether such rows overwrite earlier ones: sort it by time, or load "
-                                                 "it into memory")
+                        raise InvalidError(f"row {row}: it is out of time order, and the stream is too long to check "
+                                           "whether such rows overwrite earlier ones: sort it by time, or load it "
+                                           "into memory")
                 continue
             for value, old, earlier in zip(values, *known):
                 if value is not None and old is not None and value != old:
@@ -286,7 +281,7 @@ class _Import:
                                            if time is not None)
         if may_repeat:
             twice = self._keys_that_repeat(batches) if in_memory else None
-            for part in itertools.takewhile(lambda _: "repeat" not in self._warned, self._slices(batches, row)):
+            for part in self._slices(batches, row):
                 self._check_repeats(part, twice)
         for batch in batches:
             self._check_texts(batch)

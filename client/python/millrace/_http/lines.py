@@ -9,6 +9,7 @@ from collections.abc import Iterable, Iterator
 from typing import Any, NamedTuple
 
 from .._errors import InvalidError, make
+from .stamps import Batch
 
 FLOAT, INTEGER, UNSIGNED, BOOLEAN, STRING = "float", "integer", "unsigned", "boolean", "string"
 NUMBERS = FLOAT, INTEGER, UNSIGNED
@@ -89,17 +90,15 @@ def convert(value: Any, own: str, kind: str) -> Any:
     return int(value) if (abs(value) < 2**63 if kind == INTEGER else value >= 0) else None
 
 
-def stamped(text: str | bytes, unit_ns: int, now_ns: int) -> Iterator[tuple[int, bytes]]:
-    """The number and the text of each line that is not blank or a comment, with a timestamp in nanoseconds.
-
-    A node would give a line without a timestamp another one at each retry, and so store it twice.
-    """
+def stamped(text: str | bytes, unit_ns: int) -> Iterator[tuple[int, bytes]]:
+    """The number and the text of each line that is not blank or a comment, with a timestamp in nanoseconds."""
     data = text.encode() if isinstance(text, str) else bytes(text)
     if data.startswith((codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE)):
         data = data.decode("utf-16").encode()
-    zeros, number = str(unit_ns).encode()[1:], 1
+    zeros, number, batch = str(unit_ns).encode()[1:], 1, Batch(len(data))
     for found in _LINE.finditer(data):
         if row := found[1]:
             stamp = found[2].strip(b" \t\r")
-            yield number, b"%b %b\n" % (row, stamp + zeros if stamp[-1:].isdigit() else stamp or b"%d" % now_ns)
+            stamp = stamp + zeros if stamp[-1:].isdigit() else stamp or b"%d" % batch.take(row)
+            yield number, b"%b %b\n" % (row, stamp)
         number += found[0].count(b"\n")

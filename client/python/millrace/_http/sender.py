@@ -13,15 +13,15 @@ import dataclasses
 import threading
 import time
 import urllib.parse
-import warnings
 from collections.abc import Callable
 from typing import Any
 
-from .._errors import Error, TypeConflictError, make, warn_data
+from .._errors import Error, TypeConflictError, make, report_unclosed, warn_data
 from .nodes import Failure, Nodes
 
 BATCH_BYTES = 512 * 1024
-PLAIN, EXTENDED, LINES = "/api/v3/write_lp?encoding=bytes", "/api/v3/write_lp?encoding=extended", "/write?encoding="
+PLAIN, EXTENDED = "/api/v3/write_lp?encoding=bytes&precision=ns", "/api/v3/write_lp?encoding=extended&precision=ns"
+LINES, BARE_LINES = "/write?precision=ns", "/write?precision="  # Of the second, the node checks the unit.
 
 _WAIT_MAX_S = 0.25  # On Windows, Ctrl-C does not interrupt the wait for a lock.
 
@@ -188,7 +188,7 @@ class Sender:
                 self._changed.notify_all()
         self.nodes.disconnect()
         if self._is_abandoned and self._error:
-            warnings.warn(f"a millrace.Client was not closed, and may have lost rows: {self._error}", RuntimeWarning)
+            report_unclosed(self._error)
 
     def _note_silence(self, failure: Failure) -> bool:
         if failure.is_timeout and failure.was_sent:
@@ -198,7 +198,7 @@ class Sender:
 
     def _send(self, batch: _Batch) -> Outcome:
         settings, body, rows = self.nodes.settings, b"".join(batch.lines), len(batch.lines)
-        path = f"{batch.path}&precision=ns&db={urllib.parse.quote(settings.database, safe='')}"
+        path = f"{batch.path}&db={urllib.parse.quote(settings.database, safe='')}"
         # A slow link is no failure, so the time in the queue counts only if it was spent waiting for an outage to end.
         deadline = (batch.since if batch.since < self._outage else time.monotonic()) + settings.timeout_s
         if time.monotonic() >= deadline:

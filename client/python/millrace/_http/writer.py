@@ -7,13 +7,13 @@ A number that fits is sent as it is, and the node converts it. If the client con
 field with the old type.
 """
 import functools
-import time
 from typing import Any
 
 from .._errors import Error, InvalidError, TooOldError, TypeConflictError, make
+from .._values import clock_is_in_1970
 from . import lines
 from .nodes import Nodes
-from .sender import BATCH_BYTES, EXTENDED, LINES, PLAIN, Outcome, Sender
+from .sender import BARE_LINES, BATCH_BYTES, EXTENDED, LINES, PLAIN, Outcome, Sender
 
 Value = tuple[str, str, Any]  # The name of a field, a type, and a value of it.
 
@@ -99,14 +99,15 @@ class Writer:
         """Only a node can tell which lines are valid, so this waits for each piece."""
         pieces: list[list[tuple[int, bytes]]] = []
         size = taken = 0
-        for numbered in lines.stamped(text, unit_ns, time.time_ns()):
+        path = LINES if unit_ns or clock_is_in_1970() else BARE_LINES
+        for numbered in lines.stamped(text, unit_ns or 1):
             if not pieces or (size := size + len(numbered[1])) > BATCH_BYTES:
                 pieces.append([])
                 size = len(numbered[1])
             pieces[-1].append(numbered)
         first: Error | None = None
         for piece in pieces:
-            outcome = self.sender.exchange([line for _, line in piece], LINES)
+            outcome = self.sender.exchange([line for _, line in piece], path)
             if outcome.error:
                 outcome.error.rows_taken = taken
                 raise outcome.error

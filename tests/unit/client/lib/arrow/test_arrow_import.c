@@ -13,7 +13,7 @@ enum { BATCHES = 3 };
 
 static enum millrace_code tags_code = MILLRACE_NOT_FOUND;
 static int64_t times[BATCHES] = {1, 2, 3}, numbers[BATCHES] = {7, 8, 9};
-static int next_batch, failing_batch = -1, unreleased, stops;
+static int next_batch, failing_batch = -1, unreleased;
 static char warning[2 * ERR_DETAIL_MAX];
 
 /* ---- A client whose table has no tags ------------------------------------------------------ */
@@ -143,7 +143,7 @@ static const char *get_last_error(struct ArrowArrayStream *stream)
 static int keep_warning(void *ctx, const char *text)
 {
     (void)snprintf(warning, sizeof warning, "%s", text);
-    return stops;
+    return 0;
 }
 
 /* NOLINTEND(misc-unused-parameters) */
@@ -176,21 +176,21 @@ Test(arrow_import, a_repeat_stops_all_batches_in_memory_and_otherwise_its_own)
     cr_assert_str_eq(warning, "");
 }
 
-Test(arrow_import, a_client_that_may_not_read_the_tags_writes_with_a_warning)
+Test(arrow_import, a_client_that_may_not_read_the_tags_has_to_name_them)
 {
     tags_code = MILLRACE_DENIED;
-    expect_import(true, MILLRACE_OK, 3);
-    cr_assert_not_null(strstr(warning, "the site's reason; specify the tags"), "%s", warning);
+    expect_import(true, MILLRACE_DENIED, 0);
+    cr_assert_not_null(strstr(err_detail(), "the site's reason; specify the tags"), "%s",
+                       err_detail());
     tags_code = MILLRACE_TIMEOUT;
     expect_import(true, MILLRACE_TIMEOUT, 0);
 }
 
-Test(arrow_import, a_warning_can_cancel_before_its_rows_are_written)
+Test(arrow_import, a_time_in_another_unit_stops_its_batch)
 {
     times[1] = 1700000000;
-    stops = 1;
-    expect_import(false, MILLRACE_CANCELED, 1);
-    cr_assert_not_null(strstr(warning, "probably \"s\""), "%s", warning);
+    expect_import(false, MILLRACE_INVALID, 1);
+    cr_assert_not_null(strstr(err_detail(), "the precision s for 2023"), "%s", err_detail());
 }
 
 Test(arrow_import, a_stream_that_fails_gets_its_batches_back)
