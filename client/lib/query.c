@@ -320,7 +320,7 @@ enum err query_check(struct millrace *m, const struct millrace_query *from)
     enum err err;
 
     if (from->where_count == 0 && epoch_likely_unit(from->from_ns) <= 1 &&
-        epoch_likely_unit(from->to_ns) <= 1)
+        epoch_likely_unit(from->to_ns) <= 1 && strchr(m->database, '/') == NULL)
         return ERR_OK;
     err = query_make(m, &probe, &query);
     if (err == ERR_OK)

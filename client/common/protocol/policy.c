@@ -4,6 +4,7 @@
 
 #include "storage/base/audit_key.h"
 #include "storage/base/bytes.h"
+#include "storage/base/dead_letter_key.h"
 #include "storage/text/quote.h"
 
 enum { MOVED = 1, FIRST_DROPPED = 2 }; /* These flags are stored. */
@@ -74,6 +75,16 @@ bool policy_means_default(struct policy_list list, struct slice database, struct
     if (!slice_is(policy, POLICY_AUTOGEN) && !slice_is(policy, POLICY_DEFAULT))
         return false;
     return !list.find(&list, database, &state) || !slice_equal(policy_first(&state), policy);
+}
+
+bool policy_is_missing(struct policy_list list, struct slice name)
+{
+    struct slice owner = policy_owner(name);
+    struct policy_state state;
+
+    return owner.size > 0 && !list.find(&list, name, &state) && list.find(&list, owner, &state) &&
+           !is_first(list, owner, policy_suffix(name)) && !dead_letter_key_is_policy(name) &&
+           !audit_key_is_storage(name);
 }
 
 enum err policy_resolve(struct policy_list list, struct slice name,

@@ -71,6 +71,10 @@ bool policy_find(struct policy_list list, struct slice database, struct slice po
  * keeps its name from doing so. */
 bool policy_means_default(struct policy_list list, struct slice database, struct slice policy);
 
+/** Whether a storage name has the form "d/r", where database d exists but has no policy r. The
+ * policies that the site creates on demand always count as existing. */
+bool policy_is_missing(struct policy_list list, struct slice name);
+
 /** The name that `name` stands for: that of the audit trail (storage/base/audit_key.h) if it is an
  * alias of that which no database hides, and otherwise itself. */
 struct slice policy_unalias(struct policy_list list, struct slice name);

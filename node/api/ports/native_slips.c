@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "client/common/protocol/message.h"
+#include "client/common/protocol/policy.h"
 #include "client/common/protocol/verbatim.h"
 #include "node/query/executor/query_task.h"
 #include "node/query/influxql/plan/influxql_slips.h"
@@ -165,7 +166,9 @@ static bool hold(struct native_conn *conn, struct held wanted,
     enum err err = ERR_OK;
 
     if (conn->uplink || (slips != NULL && slips->is_passing) ||
-        (!influxql_slips_doubts(request) && !names_field(conn->server->worker, request)))
+        (!influxql_slips_doubts(request) && !names_field(conn->server->worker, request) &&
+         !policy_is_missing(schema_map_policies(&conn->server->worker->schema),
+                            slice_from_text(request->database))))
         return false;
     wanted.selection = hash_selection(request);
     if (slips != NULL && slips->confirmed == wanted.selection &&

@@ -1,6 +1,6 @@
 /*
  * native_slips.h - holds back native queries and deletes until their names and times have passed
- * the check of node/query/influxql/plan/influxql_slips.h.
+ * the check of node/query/influxql/plan/influxql_slips.h, and their retention policy is known.
  *
  * A connection runs one check at a time. Its requests with the same selection share that check, so
  * a delete, which has a frame for each shard, is checked once. A selection that the tables have

@@ -117,6 +117,11 @@ def test_no_policy_stands_in_for_an_unknown_one(site):
     for q, rp in [("SELECT v FROM yearly.t", ""), ("SHOW FIELD KEYS FROM yearly.t", ""), ("SELECT v FROM t", "yearly"),
                   ("SELECT v INTO copy FROM autogen.t", "yearly")]:
         assert "retention policy not found: yearly" in run_query(node, q, "told", rp=rp)["error"]
+    for command in "query --table t", "delete --table t --all", "tail --all --once", "export":
+        result = site.run(*command.split(), "--db", "told/yearly")
+        assert result.returncode == 1 and "retention policy not found: told/yearly" in result.stderr, result
+    cli(site, "import", "--db", "told/own", "--table", "t", "-", data="time,v\n2026-01-01T00:00:00Z,3\n")
+    assert values(node, "told.own.t") == [3]
     assert (rows(node, "SHOW MEASUREMENTS", "told"), values(node, "told..t")) == ([["t"]], [1])
 
 

@@ -772,6 +772,15 @@ static enum err step_request(struct job *job, struct job_env *env, enum job_next
         *ret_next = JOB_LOOKUP;
         return ERR_OK;
     }
+    if (slips->parts == NULL &&
+        policy_is_missing(job_schema_policies(env->schema->databases, env->schema->database_count),
+                          slice_from_text(own->database))) {
+        if (env->lookup.fresh)
+            return err_set(ERR_NOT_FOUND, "retention policy not found: %s", own->database);
+        env->lookup.fresh = true; /* It may just have been created. */
+        *ret_next = JOB_LOOKUP;
+        return ERR_OK;
+    }
     if (slips->parts == NULL) {
         err = find_tables(own, env);
         if (err == ERR_OK)
