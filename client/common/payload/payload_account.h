@@ -6,7 +6,8 @@
  * what a name or a word suggests. Any other scalar counts as left out, so that the message is kept.
  * Losing a value thus takes an explicit call, and forgetting one does not lose it.
  *
- * `null` and NaN are no values, and "" is never a loss. A rule with `fields` ignores all nodes that are not wanted.
+ * `null` and NaN are no values, and "" is never a loss. A rule with `fields` ignores all nodes
+ * that are not wanted.
  * SenML and EdgeX have no free members, and account for their own.
  *
  * Thread   That of the `struct payload`.

@@ -10,8 +10,8 @@
  *           in the field NAME_hex. It thus survives JSON, CSV and an export.
  * RULE      The field `reason` has the user's rule as a second line, if there was one. A column of
  *           its own would keep an older meta leader from recognizing the table's declaration.
- * POLICY    The meta leader creates it with the first declaration of these rows, with the retention of
- *           its database (node/worker/dead_letter_retention.h).
+ * POLICY    The meta leader creates it with the first declaration of these rows, with the retention
+ *           of its database (node/worker/dead_letter_retention.h).
  * Thread    Any.
  */
 #ifndef CLIENT_COMMON_PROTOCOL_DEAD_LETTER_H

@@ -17,9 +17,9 @@
  * The groups share fixed counters (a count-min sketch). A collision can only lower a share, so the
  * bounds always hold.
  *
- * The shares also apply if the space is unknown, as at a site of 0.14.0, and if the user has lowered
+ * The shares also apply if the space is unknown, as at a site of 0.14.0, or the user has lowered
  * the bound. The site measures only its segments, so a process adds what it has kept since those
- * last changed. It does not know the unsealed letters of others, by which the space can be exceeded.
+ * last changed. It does not know the unsealed letters of others, which can exceed the space.
  *
  * Memory   Fixed, 128 KiB.
  * Thread   One at a time for a budget.

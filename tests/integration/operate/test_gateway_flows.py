@@ -34,7 +34,7 @@ def reload(gateway, config):
 
 def flows(node):
     return {(each["kind"], each["subject"].split()[0], each["part"]) for each in listed(node)[1] or []
-            if each["kind"].startswith("flow_")}
+            if each["kind"].startswith("flow_") and each["subject"] != "kept messages"}
 
 
 def post(port, path, body):

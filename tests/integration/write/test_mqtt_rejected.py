@@ -456,7 +456,7 @@ def test_the_space_is_bounded_for_all_ports_and_freed_by_a_delete(make_cluster, 
         wait_until(lambda: not is_kept(lambda: client.publish("junk", "{" * 50000)), node.tail, pause_max=1)
         wait_problem(node, "flow_loss", "of the smallest disk")
         wait_problem(node, "limit", "kept messages: they take")
-        wait_until(lambda: not is_kept(lambda: device.post("junk", "{" + "x" * 1000)), node.tail, pause_max=1)
+        wait_until(lambda: not is_kept(lambda: device.post("junk", "{" + "x" * 1000)), node.tail, pause_max=0.01)
         must(node.run("delete", "--db", "plant/_rejected", "--table", "_messages", "--all"))
         wait_until(lambda: is_kept(lambda: client.publish("junk", "{" * 50000)), node.tail)
         wait_until(lambda: is_kept(lambda: device.post("junk", "{" + "x" * 1000)), node.tail)
