@@ -2,8 +2,8 @@
  * cli_typo.h - reports names that the site does not know, and suggests the nearest known one.
  *
  * The notes go to standard error and do not change the exit code, because a name may simply have no
- * rows yet. A name that would make a result wrong is refused by the node instead. The lookups take a few seconds at most, and what they cannot determine in that time is
- * not reported.
+ * rows yet. A name that would make a result wrong is refused by the node instead. The lookups take
+ * a few seconds at most, and what they cannot determine in that time is not reported.
  */
 #ifndef CLIENT_CLI_DATA_CLI_TYPO_H
 #define CLIENT_CLI_DATA_CLI_TYPO_H

@@ -8,7 +8,7 @@
  *
  * Pages are not checked, since a node cannot tell which other tables belong to their export or
  * feed. A library sends one ordinary query for the whole selection first. Nor are the requests of
- * uplinks, which repeat what another site has accepted, or queries that are marked as verbatim.h says.
+ * uplinks, which repeat what another site has accepted, or the queries of verbatim.h.
  *
  * Memory   Waiting requests count as requests in flight (native_internal.h).
  * Thread   The worker's.

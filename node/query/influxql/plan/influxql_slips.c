@@ -2,6 +2,7 @@
 
 #include <ctype.h>
 #include <inttypes.h>
+#include <stdatomic.h>
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -20,6 +21,7 @@
 
 /* The different names that are checked in a read. A delete checks all that can widen it. */
 enum { DOUBTS_MAX = 32 };
+enum { SEEN_SLOTS = 1024, SEEN_PERIOD_S = 10 };
 enum { SLIP_SIZE_MIN = 4 }; /* Shorter names that differ in one letter are just different. */
 
 enum doubt_kind {
@@ -68,6 +70,7 @@ struct slips {
     bool has_modern, has_early; /* A table has rows from 1990 on, or before. */
 
     uint32_t part, table; /* The current table. */
+    uint64_t period;      /* The present one of SEEN_PERIOD_S. */
     enum waits waits;
     bool has_lacked; /* A table has lacked a name, or had no series. */
     struct job_request request;
@@ -337,6 +340,37 @@ static struct meant find_meant(const struct slips *slips, const char *name)
     return meant;
 }
 
+/* ---- Tags that were seen recently ------------------------------------------------------------ */
+
+/* Listing the tags of a table can take time for each series, too long for every panel of a
+ * dashboard. Each slot has the hash of a table, one of its tags and the period in which that was
+ * seen. A slot orders no other memory. */
+static _Atomic uint64_t seen[SEEN_SLOTS];
+
+static uint64_t hash_seen(const struct slips *slips, const struct doubt *doubt)
+{
+    const struct job_table *table = current_table(slips);
+    uint64_t parts[] = {key_hash(table->database, strlen(table->database)),
+                        key_hash(table->name, strlen(table->name)),
+                        key_hash(doubt->name->text, strlen(doubt->name->text)), slips->period};
+
+    return key_hash(parts, sizeof parts);
+}
+
+static void note_seen(const struct slips *slips, const struct doubt *doubt)
+{
+    uint64_t hash = hash_seen(slips, doubt);
+
+    atomic_store_explicit(&seen[hash % SEEN_SLOTS], hash, memory_order_relaxed);
+}
+
+static bool was_seen(const struct slips *slips, const struct doubt *doubt)
+{
+    uint64_t hash = hash_seen(slips, doubt);
+
+    return atomic_load_explicit(&seen[hash % SEEN_SLOTS], memory_order_relaxed) == hash;
+}
+
 /* ---- Refusals -------------------------------------------------------------------------------- */
 
 static enum err refuse_field(const struct slips *slips, const struct doubt *doubt)
@@ -462,6 +496,8 @@ static enum err take_names(struct slips *slips)
         }
         if (doubt->kind == AS_NUMBER)
             continue;
+        if (doubt->is_settled)
+            note_seen(slips, doubt);
         if (doubt->is_settled || doubt->meant.is_slip)
             continue;
         meant = find_meant(slips, doubt->name->text);
@@ -499,19 +535,27 @@ static enum err conclude(struct slips *slips)
 
 /* ---- The job --------------------------------------------------------------------------------- */
 
-static bool needs_names(const struct slips *slips)
+/* Settle the doubts about tags that the current table had recently. Returns whether its tags must
+ * still be listed, as they always are for a delete that may widen. */
+static bool settle_by_seen(struct slips *slips)
 {
+    bool is_open = slips->removal != NULL;
+
     for (uint32_t i = 0; i < slips->doubt_count; i++) {
-        if (applies(slips, &slips->doubts[i]))
-            return true;
+        struct doubt *doubt = &slips->doubts[i];
+
+        if (applies(slips, doubt)) {
+            doubt->is_settled = doubt->kind != AS_NUMBER && was_seen(slips, doubt);
+            is_open |= !doubt->is_settled;
+        }
     }
-    return slips->removal != NULL;
+    return is_open;
 }
 
 /* What to request of the current table after the present result. FOR_NOTHING: it is done. */
-static enum waits next_request(const struct slips *slips)
+static enum waits next_request(struct slips *slips)
 {
-    if (slips->waits == FOR_NOTHING && needs_names(slips))
+    if (slips->waits == FOR_NOTHING && settle_by_seen(slips))
         return FOR_TAGS;
     if (slips->waits == FOR_TAGS && tag_count(slips) == 0)
         return FOR_SERIES;
@@ -567,8 +611,10 @@ static void request(struct slips *slips, struct job_env *env)
 static enum err step(struct job *job, struct job_env *env, enum job_next *ret_next)
 {
     struct slips *slips = (struct slips *)job;
-    enum err err = take_result(slips);
+    enum err err;
 
+    slips->period = (uint64_t)(env->now_ns / (SEEN_PERIOD_S * NS_PER_S));
+    err = take_result(slips);
     for (; err == ERR_OK && slips->part < slips->part_count; slips->part++, slips->table = 0) {
         for (; slips->table < slips->parts[slips->part].from.count; slips->table++) {
             slips->waits = next_request(slips);
@@ -636,6 +682,8 @@ static void doubt_times(struct slips *slips, const struct influxql_expr *expr)
         return;
     bound = turned ? expr->first : expr->first->next;
     is_lower = (expr->op >= INFLUXQL_GREATER) != turned;
+    if (!is_lower && !slips->removes) /* Programs read the first day of 1970 like this. */
+        return;
     if (influxql_time_of(bound, 0, NULL, &at_ns) == ERR_OK &&
         influxql_time_check(bound, at_ns) == ERR_OK &&
         influxql_time_is_length(bound, is_lower && slips->removes) && at_ns != 0 &&

@@ -16,8 +16,9 @@
  * EMPTY    A table without series reveals nothing, so anything passes there.
  *
  * Cost     Nothing without a doubt. Otherwise up to four small requests for each table, and a read
- *          stops at the first table that has its names.
- * Thread   The job's.
+ *          stops at the first table that has its names. It trusts for up to ten seconds that a
+ *          table still has a tag.
+ * Thread   The job's. All threads share the hashes of the tags that were seen.
  */
 #ifndef NODE_QUERY_INFLUXQL_PLAN_INFLUXQL_SLIPS_H
 #define NODE_QUERY_INFLUXQL_PLAN_INFLUXQL_SLIPS_H

@@ -161,6 +161,8 @@ Test(slips, a_read_without_a_doubt_sends_no_further_request)
     cr_assert_eq(requests, plain);
     passes("SELECT max(bar) FROM pump WHERE id != '1' AND site != 'b'");
     cr_assert_eq(requests, plain + 1);
+    passes("SELECT max(bar) FROM pump WHERE site != 'a'");
+    cr_assert_eq(requests, plain);
 }
 
 Test(slips, a_time_in_another_unit_is_refused_in_any_statement)
