@@ -182,13 +182,9 @@ MILLRACE_API enum millrace_code millrace_write(struct millrace *m, uint32_t seri
 /** `tag` comes back in millrace_ack.tags for each row written from now on. */
 MILLRACE_API void millrace_tag_rows(struct millrace *m, void *tag);
 
-/** The current time for a row, in ns. No other row of this process is given it. Any thread. */
-MILLRACE_API int64_t millrace_now(void);
-
 /**
- * A text of whole lines of line protocol; times are in `unit_ns`. If that is 0, they are
- * nanoseconds, but a line whose time is plainly in another unit is bad. Lines without a time get
- * this moment's, and a nanosecond more where they would replace a value.
+ * Write whole lines of line protocol. Times are in `unit_ns`; 0 means ns, but rejects a line that
+ * plainly has another unit. A line without a time gets the current one, and replaces no value.
  *
  * Returns MILLRACE_INVALID if lines were bad: the others were taken, *ret_bad counts them, and
  * millrace_last_error() names the first. Other errors stop before the end. Both counts are always

@@ -214,6 +214,9 @@ MILLRACE_API enum millrace_code millrace_import_arrow(struct millrace *m,
                                                       struct ArrowArrayStream *stream,
                                                       uint64_t *ret_rows);
 
+/** The current time for a row, in ns. No other row of this process is given it. Any thread. */
+MILLRACE_API int64_t millrace_now(void);
+
 /* ---- Cancellation -------------------------------------------------------------------------- */
 
 /**

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <time.h>
 
+#include "client/millrace_arrow.h"
 #include "storage/base/clk.h"
 #include "storage/text/epoch.h"
 
@@ -40,11 +41,14 @@ static enum err assign_time(struct lines *lines, struct millrace *m, uint32_t se
     stamps_fields_clear(lines->fields);
     for (uint32_t i = 0; i < line->field_count; i++) {
         struct slice name = line->fields[i].name;
-        struct field *field;
-        enum err err = names_field(table, name.data, name.size, &field);
+        struct field *field = i < table->field_count ? &table->fields[i] : NULL;
 
-        if (err != ERR_OK)
-            return err;
+        if (field == NULL || !slice_equal_short((struct slice){field->name, field->size}, name)) {
+            enum err err = names_field(table, name.data, name.size, &field);
+
+            if (err != ERR_OK)
+                return err;
+        }
         stamps_fields_add(lines->fields, (uint32_t)(field - table->fields));
     }
     if (!stamps_has_begun(&lines->stamps) || lines->names != m->names)

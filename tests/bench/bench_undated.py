@@ -30,18 +30,17 @@ def total(path: pathlib.Path) -> int:
 
 
 def measure(programs: pathlib.Path, part: str, texts: list[str]) -> int:
-    with tempfile.TemporaryDirectory() as folder, Cluster(folder, nodes=1, shards=2, workers=1) as cluster:
+    with tempfile.TemporaryDirectory() as folder, Cluster(folder, nodes=1, shards=2, workers=1,
+                                                          programs=programs) as cluster:
         out, node = pathlib.Path(folder, "counts"), cluster.nodes[0]
         counted = [*CALLGRIND, f"--callgrind-out-file={out}"]
-        cluster.bin = programs
         if part == "library":
             cluster.start()
             subprocess.run([*counted, str(programs / "millrace"), "write", "--node", cluster.natives()],
                            input="".join(texts), text=True, check=True, capture_output=True)
             return total(out)
-        cluster.bin = pathlib.Path(folder)
-        (cluster.bin / "millrace").symlink_to(programs / "millrace")
-        wrapper = cluster.bin / "millraced"
+        node.bin = pathlib.Path(folder)
+        wrapper = node.bin / "millraced"
         wrapper.write_text(f'#!/bin/sh\nexec {" ".join(counted)} "{programs}/millraced" "$@"\n')
         wrapper.chmod(0o755)
         cluster.start()

@@ -246,7 +246,7 @@ static enum err import_lines(struct store_run *run, struct slice text, bool more
     parser->encoding = run->encoding;
     while (err == ERR_OK && (err = parse_line(run, &head, &typed.continues)) != ERR_END) {
         if (err == ERR_OK && !line->has_time && !is_storing(run))
-            line->time_ns = millrace_now();
+            line->time_ns = stamps_reserve(clk_wall_ns(), 1);
         else if (err == ERR_OK)
             err = lines_date(&run->lines, run->m, line);
         if (err == ERR_OK) {

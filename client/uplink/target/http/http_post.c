@@ -356,7 +356,7 @@ static enum err check_url(struct http_post *post, const struct target_options *o
     return err;
 }
 
-/* Unless the unit is named, a Millrace site refuses some times of 1970, and InfluxDB 3 moves them. */
+/* Without a unit, a Millrace site refuses some times of 1970, and InfluxDB 3 moves them. */
 static enum err name_precision(struct http_post *post, const char *to)
 {
     const char *query = post->url.query;
