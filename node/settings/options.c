@@ -411,7 +411,11 @@ static enum err check_tls(const struct options *options)
     bool cert = options->tls.cert[0] != '\0';
 
     if (cert != (options->tls.key[0] != '\0') || cert != (options->tls.ca[0] != '\0'))
-        return err_set(ERR_INVALID, "tls.cert, tls.key and tls.ca must be set together");
+        return err_set(ERR_INVALID, "tls.cert, tls.key and tls.ca must be set together%s",
+                       getenv("MILLRACE_TLS_CA") != NULL || getenv("MILLRACE_TLS_CERT") != NULL
+                           ? "; the environment has MILLRACE_TLS_CA or MILLRACE_TLS_CERT, which a "
+                             "node reads too: unset them if they are meant for a client"
+                           : "");
     if (options->tls.managed && (cert || options->tls.deny[0] != '\0'))
         return err_set(ERR_INVALID, "a managed node makes its own certificates; remove tls.cert, "
                                     "tls.key, tls.ca and tls.deny");

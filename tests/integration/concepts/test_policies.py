@@ -125,6 +125,20 @@ def test_no_policy_stands_in_for_an_unknown_one(site):
     assert (rows(node, "SHOW MEASUREMENTS", "told"), values(node, "told..t")) == ([["t"]], [1])
 
 
+def test_a_name_with_a_slash_escapes_no_limit_and_takes_no_alias(site):
+    node = site.nodes[0]
+    do(node, "CREATE DATABASE free; CREATE DATABASE short; CREATE RETENTION POLICY week ON short DURATION 7d")
+    for name in "short/wek", "free/default":
+        status, body = node.post(f"/write?db={name}", b"t v=1i")
+        assert status == 404 and f"retention policy not found: {name}" in body
+        for command in ["write"], ["import", "--format", "lp"]:
+            result = site.run(*command, "--db", name, data=f"t v=1i {NOW * 10**9}\n")
+            assert result.returncode != 0 and "retention policy not found" in result.stderr, result
+    assert (set(listed(site, "short")), set(listed(site, "free"))) == ({"short", "short/week"}, {"free"})
+    cli(site, "db", "create", "short/own")
+    write(node, "db=short/own", "t v=1i")
+
+
 def test_the_names_that_agents_send_by_default_reach_the_default_policy(site):
     node = site.nodes[0]
     do(node, "CREATE DATABASE agents WITH DURATION 7d NAME raw")
@@ -171,6 +185,7 @@ def test_a_delete_removes_only_from_the_policy_that_it_names(site, number, state
         write(node, f"db={db}&rp={name}", HISTORY)
     for typo in "mnoth", "autogen", "default":
         assert f"retention policy not found: {typo}" in run_query(node, statement, db, rp=typo)["error"]
+    assert "name only one" in run_query(node, statement, f"{db}/year", rp="autogen")["error"]
     for at, name in enumerate(names[:3]):
         scope = {"db": f"{db}/{name}"} if name == "year" else {"db": db, "rp": name}
         assert "error" not in run_query(node, statement, **scope)

@@ -171,6 +171,12 @@ static enum err select_policies(struct search *search, const struct influxql_sou
         err = influxql_site_read(site, d, slice_from_text(policy), &database, &is_alias);
         if (err == ERR_OK && is_alias && removes_rows(with->statement))
             return err_set(ERR_NOT_FOUND, "retention policy not found: %s", policy);
+        /* A policy lists itself as its own autogen, which is not the autogen of its database. */
+        if (err == ERR_OK && policy[0] != '\0' && database->is_policy &&
+            slice_equal(database->info.name, d) && removes_rows(with->statement))
+            return err_set(ERR_INVALID,
+                           "both \"%s\" and \"%s\" name a retention policy: name only one", d.data,
+                           policy);
         return err != ERR_OK ? err : select_tables(search, database);
     }
     if (influxql_site_find(site, d) == NULL &&
