@@ -11,7 +11,7 @@ RULES = """
 groups:
   - {name: beat, rules: [{alert: Always, expr: vector(1)}]}
   - {name: pumps, rules: [{alert: Twins, expr: pump_flow, labels: {id: ''}}]}
-  - {name: ovens, rules: [{alert: Hot, expr: max(oven___) > 200}]}
+  - {name: ovens, rules: [{alert: Hot, expr: "quantile(2, pump_flow) > 200"}]}
 """
 
 
@@ -49,7 +49,7 @@ alertmanager: {{urls: "{hook.url}"}}
             file.write(f"udp: {{port: {node.native + 4}, allow: [127.0.0.0/8], database: plant}}\n"
                        f"mqtt: {{port: {node.native + 4}, database: plant}}\n")
         cluster.start()
-        node.write("/write?db=default", "pump,id=1 flow=1\npump,id=2 flow=2\noven 温度=250,压力=3")
+        node.write("/write?db=default", "pump,id=1 flow=1\npump,id=2 flow=2")
         node.write("/write?db=plant", "copy mean=true 1")
         must(cluster.run("query", "--db", "plant", "CREATE CONTINUOUS QUERY means ON plant BEGIN SELECT mean(v) "
                                                    "INTO copy FROM t GROUP BY time(1s) END"))

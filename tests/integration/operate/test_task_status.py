@@ -10,7 +10,7 @@ GOOD = """
 groups:
   - {name: beat, rules: [{alert: Always, expr: vector(1)}]}
   - {name: pumps, rules: [{alert: Twins, expr: pump_flow, labels: {id: ''}}]}
-  - {name: ovens, rules: [{alert: Hot, expr: max(oven___) > 200}]}
+  - {name: ovens, rules: [{alert: Hot, expr: "quantile(2, pump_flow) > 200"}]}
 """
 SLOW = "max_over_time(quantile_over_time(0.5, vector(time() % 977)[6h:1s])[1d:1s])"
 
@@ -32,7 +32,7 @@ def test_every_node_shows_the_problems_and_one_without_errors_evaluates(make_clu
         for node in cluster.nodes:  # start() would wait for node 1 to lead.
             node.start()
         cluster.wait_ready()
-        first.write("/write?db=default", "pump,id=1 flow=1\npump,id=2 flow=2\noven 温度=250,压力=3")
+        first.write("/write?db=default", "pump,id=1 flow=1\npump,id=2 flow=2")
         must(cluster.run("db", "create", "plant"))
         must(cluster.run("db", "create", "gone"))
         must(cluster.run("query", "--db", "plant", "CREATE CONTINUOUS QUERY means ON plant BEGIN SELECT mean(v) "
@@ -49,11 +49,11 @@ def test_every_node_shows_the_problems_and_one_without_errors_evaluates(make_clu
             found = wait_until(lambda: has_all(node), lambda: problems(node))
             assert found["rule_file"]["server"] == 1 and f"{bad}:1: expr" in found["rule_file"]["error"]
             assert "Twins" in found["rule"]["error"] and "same labels" in found["rule"]["error"]
-            assert found["rule_warning"]["error"].startswith("Hot: several fields")
+            assert found["rule_warning"]["error"].startswith("Hot: PromQL warning: quantile")
             assert "503" in found["alertmanager"]["error"] and found["continuous_query"]["name"] == "means"
         assert first.status()["rules"]["loaded"] == 3 and not first.status()["rules"]["evaluating"]
         wait_problem(first, "flow_stopped", f"node 1 rules: they were not loaded: {bad}:1:")
-        assert "several fields" in wait_problem(first, "flow_warning", "rule ovens: Hot")["cause"]
+        assert "between 0 and 1" in wait_problem(first, "flow_warning", "rule ovens: Hot")["cause"]
 
         bad.write_text("")
         first.process.send_signal(signal.SIGHUP)
