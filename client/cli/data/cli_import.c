@@ -58,7 +58,7 @@ static const char usage[] =
     "Examples\n"
     "  millrace import --db plant plant.jsonl.gz\n"
     "  millrace import --table climate --tags room --zone Europe/Berlin readings.csv\n"
-    "  millrace import --table power --tag meter=7 --time-format '%Y%m%d%H' --dry-run 7.csv\n"
+    "  millrace import --table power --tag meter=7 --time-format %Y%m%d%H --zone UTC 7.csv\n"
     "  promtool tsdb dump /var/lib/prometheus | millrace import --db metrics\n"
     "  millrace export --db plant | millrace import --node other:7400 --db plant\n"
     "\n" CLI_EXIT_HELP;

@@ -303,7 +303,8 @@ static enum err import_samples(struct store_run *run, struct slice text, bool mo
         if (err == ERR_OK) {
             err = intake_take(run->intake, run->step,
                               &(struct intake_typed){run->lines.line, reader->line,
-                                                     .continues = reader->continues});
+                                                     .continues = reader->continues,
+                                                     .keeps_own_tags = true});
         } else if (err != ERR_CORRUPT) {
             name_bad(run, reader->line);
             err = ERR_OK;

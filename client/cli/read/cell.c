@@ -145,7 +145,7 @@ static enum cell_look look_quickly(struct slice text)
 enum cell_groups cell_groups(struct slice text)
 {
     size_t first = skip_digits(text, 0), at = first, count = 1;
-    bool has_triples = true;
+    bool has_triples = true, is_amount = false;
     char mark;
 
     if (first == 0 || first == text.size)
@@ -158,6 +158,7 @@ enum cell_groups cell_groups(struct slice text)
         if (end == at + 1)
             return CELL_UNGROUPED;
         has_triples &= end == at + 4;
+        is_amount |= mark == '\'' || text.data[at + 1] == '0';
     }
     has_triples &= first <= 3 && *text.data != '0';
     if (at < text.size)
@@ -166,10 +167,10 @@ enum cell_groups cell_groups(struct slice text)
                    ? CELL_THOUSANDS
                    : CELL_UNGROUPED;
     if (mark == ',' && count == 2)
-        return !has_triples ? CELL_UNGROUPED : first == 3 ? CELL_PAIR : CELL_THOUSANDS;
+        return !has_triples ? CELL_COUPLE : is_amount ? CELL_THOUSANDS : CELL_PAIR;
     if (!has_triples || (first == 3 && count > GROUPS_MAX))
         return CELL_LIST;
-    return first == 3 || count > GROUPS_MAX ? CELL_TRIPLES : CELL_THOUSANDS;
+    return is_amount ? CELL_THOUSANDS : CELL_TRIPLES;
 }
 
 static bool is_dashes(struct slice text)

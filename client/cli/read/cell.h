@@ -32,9 +32,10 @@ enum cell_look {
 /* What the digits of a text show, if commas, spaces or apostrophes divide them. */
 enum cell_groups {
     CELL_UNGROUPED,
-    CELL_THOUSANDS, /* 1,234,567 and 123 456.7 are written like amounts. */
-    CELL_TRIPLES,   /* 118,119,121 and 101 205 may be amounts or lists. */
+    CELL_THOUSANDS, /* No list has the zero of 1,034,567, the fraction of 123 456.7, or 1'234. */
+    CELL_TRIPLES,   /* 98,119,121 and 101 205 may be amounts or lists. */
     CELL_PAIR,      /* So may 640,480, unless its comma is a decimal one. */
+    CELL_COUPLE,    /* 4,5 has a decimal comma, or is a list. */
     CELL_LIST,      /* 101,99,100 and 12 13 are no numbers. */
 };
 

@@ -67,6 +67,21 @@ static bool is_quoted(const struct csv *csv, uint32_t at)
     return at < csv->cells.count && csv->cells.quoted[at];
 }
 
+/* InfluxDB 1.x does not quote its strings, but writes no number like 007, +49, 1.10 or 1,5. */
+static bool is_influx_string(struct slice text)
+{
+    if (!cell_has_digit_first(text) || cell_look(text) < CELL_WHOLE)
+        return false;
+    (void)slice_take(&text, "-");
+    for (size_t i = 0; i < text.size; i++)
+        if (text.data[i] == ',' || text.data[i] == ' ' || (text.data[i] == '+' && i == 0))
+            return true;
+    if (text.size > 1 && *text.data == '0' && text.data[1] != '.')
+        return true;
+    return text.size > 2 && text.data[text.size - 1] == '0' && text.data[text.size - 2] != '.' &&
+           cell_look(text) >= CELL_POINT && memchr(text.data, 'e', text.size) == NULL;
+}
+
 static enum err add_cell(struct csv *csv, struct draft *draft, uint32_t at)
 {
     const struct csv_header *header = &csv->header;
@@ -85,6 +100,11 @@ static enum err add_cell(struct csv *csv, struct draft *draft, uint32_t at)
             "a missing value; import the original export, or remove :string from the "
             "title to skip such cells",
             quote(column->name).text);
+    if (value.text.size == 0 && meant)
+        value.form = DRAFT_QUOTED;
+    if (header->is_influx && csv->separator == ',' && value.type == 0 &&
+        is_influx_string(value.text))
+        value.type = FIELD_STRING;
     switch (column->role) {
     case CSV_OPEN:
         return draft_column(draft, column->name, value);
@@ -300,13 +320,14 @@ static bool is_like_time(struct slice text)
            calendar_read(text, NULL, &ns) != ERR_NOT_FOUND;
 }
 
-static enum err pass_over(struct csv *csv, const struct draft *draft, struct slice record)
+static enum err pass_over(struct csv *csv, struct draft *draft, struct slice record)
 {
     const struct csv_layout *layout = &csv->layout;
     struct slice first = {record.data, 0};
 
     while (first.size < record.size && strchr(",;\t", record.data[first.size]) == NULL)
         first.size++;
+    draft_time_see_words(draft, record);
     csv->undivided += csv->state == CSV_ABOVE && first.size == record.size;
     if (csv->state == CSV_ABOVE && csv->above++ == 0)
         csv->first = quote(record);
@@ -404,6 +425,7 @@ static enum err read_under_header(struct csv *csv, struct draft *draft, struct s
 
     if (record.data[0] == '#' && is_comment(csv)) {
         draft->summary.skipped += !draft->surveying;
+        draft_time_see_words(draft, record);
         draft_note(draft, DRAFT_COMMENT, "\"%s\" is treated as a comment", quote(record).text);
         return ERR_OK;
     }
@@ -427,6 +449,9 @@ static enum err read_under_header(struct csv *csv, struct draft *draft, struct s
         (!csv->has_rows || csv->cells.count < header->count || csv->cells.filled == 1) &&
         is_text(csv, csv_cells_at(&csv->cells, header->time_at)) && !is_row_of_words(csv, draft)) {
         draft->summary.skipped += !draft->surveying;
+        draft_time_see_words(draft, record);
+        if (!csv->has_rows && cell_among(time, "UTC (UTC) [UTC] "))
+            draft->title = (struct time_title){.has_offset = true};
         draft_note(draft, DRAFT_TEXT, "lines without times and numbers are skipped, such as \"%s\"",
                    quote(record).text);
         return ERR_OK;

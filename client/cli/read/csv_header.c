@@ -168,6 +168,7 @@ static enum err read_ordinary(struct csv_header *header, const struct draft *dra
                                ? 0
                                : find(titles, "measurement _measurement iox::measurement ");
     }
+    header->is_influx = header->table_at == 0 && find(titles, "name ") == 0;
     return ERR_OK;
 }
 
@@ -434,6 +435,7 @@ enum err csv_header_read(struct csv_header *header, struct draft *draft,
     if (header->may_escape)
         (void)csv_cells_unescape(&header->titles);
     header->table_at = header->field_at = CSV_NONE;
+    header->is_influx = false;
     header->ours = header->keeps_blanks = header->time_at == 0 && read_ours(header);
     err = header->ours ? ERR_OK : read_foreign(header, draft);
     if (err != ERR_OK)

@@ -47,6 +47,7 @@ struct csv_header {
     uint32_t part_count;
     bool joins; /* They always do. Otherwise a date is a field unless the time is a time of day. */
     bool ours;
+    bool is_influx;    /* It has the form of InfluxDB 1. */
     bool may_escape;   /* Its rows may have the escapes of formula.h. */
     bool keeps_blanks; /* A program wrote the text, so spaces around a value are part of it. */
 };

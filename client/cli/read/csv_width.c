@@ -68,6 +68,80 @@ static uint32_t find_split_text(const struct csv_header *header, const struct cs
     return is_padded ? 0 : found;
 }
 
+/* ---- Shapes -------------------------------------------------------------------------------- */
+
+/* A number with three digits before its end or its point may be the rest of 1,234.5. */
+enum shape { SHAPE_EMPTY, SHAPE_TEXT, SHAPE_WHOLE, SHAPE_POINT, SHAPE_WHOLE_3, SHAPE_POINT_3 };
+
+static enum shape shape_of(struct slice text)
+{
+    size_t first = text.size > 0 && *text.data == '-', end = first;
+
+    while (end < text.size && ascii_is_digit(text.data[end]))
+        end++;
+    if (end == first || (end < text.size && text.data[end] != '.'))
+        return cell_look(text) == CELL_MISSING ? SHAPE_EMPTY : SHAPE_TEXT;
+    if (end < text.size)
+        return end == 3 && first == 0 ? SHAPE_POINT_3 : SHAPE_POINT;
+    return end == 3 && first == 0 ? SHAPE_WHOLE_3 : SHAPE_WHOLE;
+}
+
+static bool may_be_one_value(enum shape left, enum shape right)
+{
+    if (left != SHAPE_WHOLE && left != SHAPE_WHOLE_3)
+        return left == SHAPE_TEXT && right != SHAPE_EMPTY;
+    return right >= SHAPE_WHOLE_3 || right == SHAPE_WHOLE;
+}
+
+static void begin_narrowest(struct csv_width *width, uint32_t count)
+{
+    width->narrowest = count;
+    for (uint32_t at = 0; at < count && at < CSV_WIDTH_COLUMNS; at++) {
+        struct csv_width_column *column = &width->columns[at];
+
+        column->shapes = 0;
+        for (size_t shape = 0; shape < CSV_WIDTH_SHAPES; shape++)
+            column->wide[shape] |= column->narrow[shape];
+    }
+}
+
+/* A shift before the time would make that invalid, so only the cells after it count. */
+static void see_shapes(struct csv_width *width, const struct csv_header *header,
+                       const struct csv_cells *cells)
+{
+    enum shape next = shape_of(csv_cells_at(cells, header->time_at + 1));
+    bool may_have_shifted = false;
+
+    if (width->narrowest == 0 || cells->count < width->narrowest)
+        begin_narrowest(width, cells->count);
+    for (uint32_t at = header->time_at + 1; at < width->narrowest && at < CSV_WIDTH_COLUMNS; at++) {
+        struct csv_width_column *column = &width->columns[at];
+        bool is_narrowest = cells->count == width->narrowest;
+        enum shape shape = next;
+
+        next = shape_of(csv_cells_at(cells, at + 1));
+        may_have_shifted |= at + 1 < cells->count && may_continue(header, cells, at + 1) &&
+                            may_be_one_value(shape, next);
+        if (is_narrowest)
+            column->shapes |= 1U << shape;
+        if (may_have_shifted && next != SHAPE_EMPTY)
+            (is_narrowest ? column->narrow : column->wide)[shape] |= 1U << next;
+    }
+}
+
+/* Returns the number of the first column that a wider row seems to have shifted, from 1, or 0. */
+static uint32_t find_shift(const struct csv_width *width)
+{
+    for (uint32_t at = 0; at < width->narrowest && at < CSV_WIDTH_COLUMNS; at++) {
+        const struct csv_width_column *column = &width->columns[at];
+
+        for (unsigned shape = SHAPE_TEXT; shape < CSV_WIDTH_SHAPES; shape++)
+            if (!(column->shapes >> shape & 1) && (column->wide[shape] & column->shapes) != 0)
+                return at + 1;
+    }
+    return 0;
+}
+
 /* ---- The survey ---------------------------------------------------------------------------- */
 
 /* Whether the row has a cell for each column that is not left out. */
@@ -99,13 +173,17 @@ static void see_row(struct csv_width *width, const struct draft *draft,
     } else {
         width->has_other_surplus |= cells->count - header->titles.count != width->surplus;
     }
-    if (draft->separator == ',')
+    if (draft->separator == ',' && !header->ours) {
         see_numbers(width, draft, header, cells);
+        see_shapes(width, header, cells);
+    }
 }
 
 enum err csv_width_check(const struct csv_width *width, const struct draft *draft)
 {
     bool reads_short = has_usual_short_rows(width);
+    /* Among few rows, a single short one may be the only one that has not shifted. */
+    bool has_short = reads_short || (width->short_rows > 0 && width->rows < SHORT_SHARE);
     uint64_t wide_line =
         width->wide_line != 0 || has_usual_surplus(width) ? width->wide_line : width->surplus_line;
 
@@ -121,7 +199,7 @@ enum err csv_width_check(const struct csv_width *width, const struct draft *draf
                        "fewer, so the cells of any row may have shifted: quote values that contain "
                        "the separator",
                        wide_line);
-    if ((reads_short || has_usual_surplus(width)) && width->pair_line != 0 && !width->has_point &&
+    if ((has_short || has_usual_surplus(width)) && width->pair_line != 0 && !width->has_point &&
         draft->options->decimal != '.')
         return err_set(
             ERR_CANCELED,
@@ -129,6 +207,12 @@ enum err csv_width_check(const struct csv_width *width, const struct draft *draf
             "may have shifted their cells: quote such numbers, or confirm that there are "
             "none with --decimal point",
             width->pair_line);
+    if (has_short && draft->options->decimal != '.' && find_shift(width) != 0)
+        return err_set(ERR_CANCELED,
+                       "the longer rows have other values in column %u than the short ones, so a "
+                       "comma within a value may have shifted their cells: quote such values, or, "
+                       "if there are none, confirm that with --decimal point",
+                       find_shift(width));
     return ERR_OK;
 }
 

@@ -15,12 +15,18 @@
  * Either way, the width of a row no longer reveals a separator within a value. So the text is
  * refused if its commas may be decimal ones, and a row if it has a comma as in: Smith, John.
  *
+ * The narrowest rows have the fewest such commas, so they show what *shapes* the cells of each
+ * column have. The text is also refused if a wider row has two cells that may be one value, and
+ * then a cell that does not fit its column, but whose successor would.
+ *
  * Thread   The caller's.
  */
 #ifndef CLIENT_CLI_READ_CSV_WIDTH_H
 #define CLIENT_CLI_READ_CSV_WIDTH_H
 
 #include "client/cli/read/csv_header.h"
+
+enum { CSV_WIDTH_COLUMNS = 256, CSV_WIDTH_SHAPES = 6 }; /* Further columns are not compared. */
 
 /** What the survey has seen. A zeroed struct has seen no row. All members are private. */
 struct csv_width {
@@ -33,6 +39,13 @@ struct csv_width {
     uint64_t surplus_line, wide_line; /* The first row with a surplus; with values there. */
     uint64_t pair_line;               /* The first row with two cells such as 21,5. */
     bool has_point;                   /* A number had a decimal point. */
+    uint32_t narrowest;               /* The number of cells of the narrowest row. */
+    struct csv_width_column {
+        uint8_t shapes; /* A bit for each shape that it has in the narrowest rows. */
+        /* For each shape of a cell that may have shifted, the shapes of its successors: in the
+         * narrowest rows, and in the others. */
+        uint8_t narrow[CSV_WIDTH_SHAPES], wide[CSV_WIDTH_SHAPES];
+    } columns[CSV_WIDTH_COLUMNS];
 };
 
 /**

@@ -242,7 +242,7 @@ enum err draft_begin(struct draft *draft, struct slice table, bool ours)
     draft->text_size = 0;
     bytes_clear(&draft->rest);
     draft->ours = ours;
-    draft->may_replace = draft->continues = false;
+    draft->may_replace = draft->continues = draft->keeps_own_tags = false;
     draft->any_bytes = draft->options->encoding == ENCODING_BYTES;
     draft->has_table_tags = false;
     err = known_reserve(&draft->known);
@@ -267,6 +267,13 @@ enum err draft_tag(struct draft *draft, struct slice name, struct slice value)
     (void)draft_is_listed(draft, &listed, false); /* --tags may name what is a tag anyway. */
     if (value.size == 0)
         return ERR_OK;
+    draft_time_see_column(draft, name, value);
+    for (size_t i = 0; draft->keeps_own_tags && i < draft->options->constant_count; i++) {
+        if (slice_equal(draft->row.tags[i].name, name)) {
+            draft->row.tags[i].value = value;
+            return ERR_OK;
+        }
+    }
     err = check_constants(draft, name);
     return err == ERR_OK ? add_tag(draft, name, value) : err;
 }
@@ -402,6 +409,7 @@ static enum err add_field(struct draft *draft, struct slice name, struct known_c
     count_value(draft, column, (struct draft_value){text, value.form, value.type});
     if (draft->only_counts)
         return ERR_OK;
+    draft_time_see_column(draft, name, text);
     if (!is_stated) {
         if (draft->surveying && !draft->ours)
             draft_rivals_value(draft, column, text);
@@ -554,12 +562,18 @@ enum err draft_check_lists(const struct draft *draft)
         const struct known_column *column = &draft->known.columns[i];
         const struct vote *vote = &column->vote;
 
-        if (field_type_is_number(column->shown) && field_type_is_number(vote_type(vote)) &&
-            vote_doubts(vote, CELL_TRIPLES) &&
-            (vote_has_groups(vote, CELL_TRIPLES) ||
-             (!has_comma && vote_has_groups(vote, CELL_PAIR))))
+        if (!field_type_is_number(column->shown) || !field_type_is_number(vote_type(vote)))
+            continue;
+        if (draft->separator == ',' && draft->saw_point && vote_has_only_couples(vote))
             return err_set(ERR_CANCELED,
-                           "column \"%s\" has groups of three digits, which may be lists or large "
+                           "column \"%s\" has commas, but other numbers have decimal points: keep "
+                           "lists with --decimal point or the title NAME:string, or confirm "
+                           "numbers with the title NAME:float",
+                           quote(column->name).text);
+        if (vote_doubts(vote, CELL_TRIPLES) && (vote_has_groups(vote, CELL_TRIPLES) ||
+                                                (!has_comma && vote_has_groups(vote, CELL_PAIR))))
+            return err_set(ERR_CANCELED,
+                           "column \"%s\" has groups of three digits, which may be lists or "
                            "numbers: " LIST_ADVICE,
                            quote(column->name).text);
     }
@@ -614,6 +628,7 @@ static bool is_reading(struct draft *draft, const struct draft_slot *slot, struc
                    quote(column->name).text, quote(text).text);
     column->had_number = true;
     return slot->form != DRAFT_QUOTED && field_type_is_number(vote_type(&column->vote)) &&
+           !(column->typed >> FIELD_STRING & 1) &&
            !(text.size > 1 && *text.data == '0' && cell_look(text) == CELL_WHOLE);
 }
 
@@ -643,6 +658,16 @@ static bool has_field(const struct line *row, struct slice name)
     return false;
 }
 
+/* Whether the input has values of its own under this name, which a spilled one could replace. */
+static bool is_taken(const struct draft *draft, const struct known_column *column)
+{
+    const struct known_column *same =
+        draft->counted != NULL ? known_find_same(draft->counted, column) : NULL;
+
+    return has_field(&draft->row, column->name) || column->typed != 0 ||
+           (same != NULL && same->typed != 0);
+}
+
 /* Move a value to the field NAME_TYPE. Returns ERR_INVALID if there is no such name left. */
 static enum err spill(struct draft *draft, uint32_t at, enum field_type type)
 {
@@ -661,10 +686,11 @@ static enum err spill(struct draft *draft, uint32_t at, enum field_type type)
         if (size > NAME_SIZE_MAX || slot->spills++ == SPILLS_MAX)
             return err_set(ERR_INVALID, "\"%s\" is not a valid %s", quote(field->text).text,
                            field_type_name(field->type));
-    } while (has_field(&draft->row, (struct slice){name, size}));
-    err = known_find(&draft->known, draft->row.table, (struct slice){name, size}, &slot->column);
-    if (err != ERR_OK)
-        return err;
+        err =
+            known_find(&draft->known, draft->row.table, (struct slice){name, size}, &slot->column);
+        if (err != ERR_OK)
+            return err;
+    } while (is_taken(draft, slot->column));
     if (is_first && column->spills++ == 0)
         draft_note(draft, DRAFT_COLUMN,
                    "column \"%s\": \"%s\" %s %s; such values are kept in \"%s\"%s",
@@ -927,6 +953,7 @@ enum err draft_typed_row(struct draft *draft, const struct intake_typed *typed)
     draft->continues = typed->continues && draft->can_continue;
     if (!draft->continues) {
         err = draft_begin(draft, row->table, false);
+        draft->keeps_own_tags = typed->keeps_own_tags;
         for (uint32_t i = 0; i < row->tag_count && err == ERR_OK && !draft->only_counts; i++)
             err = draft_tag(draft, row->tags[i].name, row->tags[i].value);
     }

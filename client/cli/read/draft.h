@@ -107,6 +107,8 @@ struct time_doubts {
     uint64_t numbers, day_numbers; /* Times in a given unit, and those like 46035.5 among them. */
     struct quote example;
     struct time_fraction_survey fractions;
+    bool has_local, has_offsets; /* A date had no offset; a date had one. */
+    struct quote local_sign;     /* The first text that shows local time (local_sign.h). */
 };
 
 /** What the survey has seen of other columns with times. Zeroed, it has seen no row. */
@@ -177,6 +179,7 @@ struct draft {
     bool continues;      /* It is typed, and has kept the table and the tags of the previous row. */
     bool can_continue;   /* It is typed, and has met no error. */
     bool is_repeat;      /* Each of its values has met one of an earlier row. */
+    bool keeps_own_tags; /* A tag of its own wins over --tag. */
     bool any_bytes;      /* Its texts need not be UTF-8. */
     bool has_table_tags; /* The tags of its table have been fetched. */
     struct calendar_time time;
@@ -237,6 +240,9 @@ MUST_CHECK enum err draft_begin(struct draft *draft, struct slice table, bool ou
 /** Set the title of the time column, which may name the zone of the rows that follow. `first` is
  * that of a separate date, or empty. */
 void draft_time_title(struct draft *draft, struct slice first, struct slice title);
+/** Take in a line that is no row, or a value of a row. Either may show that times are local. */
+void draft_time_see_words(struct draft *draft, struct slice text);
+void draft_time_see_column(struct draft *draft, struct slice name, struct slice value);
 /** End the survey. Returns ERR_CANCELED if it has left open how timestamps are read. */
 MUST_CHECK enum err draft_time_check(const struct draft *draft);
 /** Record for the summary how a timestamp was read: in this unit, or as a date if that is 0. */

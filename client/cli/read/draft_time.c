@@ -8,6 +8,7 @@
 
 #include "client/cli/read/cell.h"
 #include "client/cli/read/draft.h"
+#include "client/cli/read/local_sign.h"
 #include "client/cli/read/time_format.h"
 #include "storage/base/clk.h"
 #include "storage/text/epoch.h"
@@ -25,6 +26,9 @@
 
 #define BEFORE_ZONE " ,-_(["
 
+#define ZONE_ADVICE                                                                               \
+    "specify its zone, as in --zone Europe/Berlin, --zone UTC, or --zone local for that of this " \
+    "machine"
 #define DAY_NUMBER_ADVICE "format that column as a date there, and save the file again"
 
 enum { HOUR_S = 3600, DAY_S = 86400, OFFSET_SIZE_MAX = 8, COMPACT_MIN = 4 };
@@ -354,10 +358,30 @@ unsigned draft_time_rank(const struct draft *draft, struct slice name)
     if (cell_among(name, "date ts "))
         return 2;
     /* HOBOware translates the title, but not the zone at its end. */
-    if (time_title_parse(name, &title) && draft->logger.kind == LOGGER_HOBO)
+    if (time_title_parse(name, &title) &&
+        (draft->logger.kind == LOGGER_HOBO || cell_among(title.name, "time ")))
         return 3;
     return cell_among(title.name, "time timestamp datetime date_time date/time date-time ") ||
            draft_is_named(title.name, "date time");
+}
+
+/* Signs matter only where this machine's UTC would stand in for --zone. */
+static bool seeks_sign(const struct draft *draft)
+{
+    return draft->surveying && !draft->only_counts && draft->options->zone == NULL &&
+           draft->doubts.local_sign.text[0] == '\0';
+}
+
+void draft_time_see_words(struct draft *draft, struct slice text)
+{
+    if (seeks_sign(draft) && local_sign_in_words(text))
+        draft->doubts.local_sign = quote(text);
+}
+
+void draft_time_see_column(struct draft *draft, struct slice name, struct slice value)
+{
+    if (draft->time.is_local && seeks_sign(draft) && local_sign_in_column(name, value))
+        draft->doubts.local_sign = quote(name);
 }
 
 void draft_time_title(struct draft *draft, struct slice first, struct slice title)
@@ -366,6 +390,8 @@ void draft_time_title(struct draft *draft, struct slice first, struct slice titl
                    first.size > 0 ? "," : "", quote(title).text);
     draft->time_reading = 0;
     draft->title = (struct time_title){0};
+    draft_time_see_words(draft, first);
+    draft_time_see_words(draft, title);
     /* Elsewhere, CET often stands for a zone with summer time. A HOBO file would list both. */
     if (time_title_parse(title, &draft->title) && draft->title.abbreviated &&
         draft->logger.kind != LOGGER_HOBO)
@@ -423,11 +449,29 @@ static bool is_regional(const struct draft *draft, struct slice text)
 {
     const char *format = draft->options->time_format;
 
-    if (draft->separator == ';')
-        return true;
+    if (draft->separator == ';' || (text.size > 0 && (text.data[text.size - 1] | 0x20) == 'm'))
+        return true; /* The latter is AM or PM. */
     if (format != NULL)
         return strncmp(format, "%Y", 2) != 0;
     return text.size < 4 || cell_look((struct slice){text.data, 4}) != CELL_WHOLE;
+}
+
+/* Check what the file has shown so far about its times without an offset. */
+static enum err check_signs(const struct draft *draft)
+{
+    const struct time_doubts *doubts = &draft->doubts;
+
+    if (!doubts->has_local || draft->options->zone != NULL)
+        return ERR_OK;
+    if (doubts->local_sign.text[0] != '\0')
+        return err_set(ERR_CANCELED,
+                       "a time has no offset, and \"%s\" suggests local time: " ZONE_ADVICE,
+                       doubts->local_sign.text);
+    if (doubts->has_offsets || draft->saw_comma)
+        return err_set(ERR_CANCELED, "a time has no offset, and %s: " ZONE_ADVICE,
+                       doubts->has_offsets ? "others have one"
+                                           : "decimal commas suggest local time");
+    return ERR_OK;
 }
 
 /* Check the zone of a time without an offset. See docs/adr/files.md for when that is UTC. */
@@ -450,11 +494,9 @@ static enum err check_zone(const struct draft *draft, struct slice text)
                        "the zone in the title of the time column does not determine an offset; "
                        "specify it with --zone, such as America/Chicago or -06:00");
     if (draft->options->has_local_zone || is_regional(draft, text))
-        return err_set(ERR_CANCELED,
-                       "the time \"%s\" has no offset: specify its zone, as in --zone "
-                       "Europe/Berlin, --zone UTC, or --zone local for that of this machine",
+        return err_set(ERR_CANCELED, "the time \"%s\" has no offset: " ZONE_ADVICE,
                        quote(text).text);
-    return ERR_OK;
+    return check_signs(draft);
 }
 
 /* A date in an open order would leave a part of the file stored, so it ends the text. The survey
@@ -557,7 +599,7 @@ enum err draft_time_check(const struct draft *draft)
                        "timestamps such as \"%s\" are no Unix times, but count the days of a "
                        "spreadsheet: " DAY_NUMBER_ADVICE,
                        doubts->example.text);
-    if (time_fraction_check(&doubts->fractions) != ERR_OK)
+    if (time_fraction_check(&doubts->fractions) != ERR_OK || check_signs(draft) != ERR_OK)
         return ERR_CANCELED;
     return draft_rivals_check(draft);
 }
@@ -656,6 +698,8 @@ static enum err read_time(struct draft *draft, struct slice text)
         return err == ERR_CANCELED ? err : reject(draft, text);
     draft->row.time_ns = draft->time.first_ns;
     draft_time_report(draft, 0);
+    draft->doubts.has_local |= draft->time.is_local;
+    draft->doubts.has_offsets |= !draft->time.is_local;
     return draft->time.is_local ? check_zone(draft, text) : ERR_OK;
 }
 

@@ -160,6 +160,7 @@ struct intake_typed {
     /* The previous call had the same step, table and tags, whose texts are still in place. A dump
      * has long runs of such rows. */
     bool continues;
+    bool keeps_own_tags; /* --tag adds only those that the row lacks, as Prometheus does. */
 };
 
 /** Take a typed row. The errors are ERR_CANCELED, ERR_NO_MEMORY and those of the sink, and end the

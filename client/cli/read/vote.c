@@ -76,9 +76,10 @@ static void add_large(struct vote *vote, struct slice text)
 void vote_add(struct vote *vote, struct slice text, bool is_integer)
 {
     enum cell_look look = cell_look(text);
-    /* The shortest number with groups is 1,000. */
-    enum cell_groups groups =
-        look == CELL_TEXT || text.size > 4 ? cell_groups(text) : CELL_UNGROUPED;
+    /* Without a decimal comma, the shortest number with groups is 1,000. */
+    enum cell_groups groups = look == CELL_TEXT || look == CELL_COMMA || text.size > 4
+                                  ? cell_groups(text)
+                                  : CELL_UNGROUPED;
 
     vote->groups |= 1U << groups;
     vote->lists += groups == CELL_LIST;
@@ -90,6 +91,7 @@ void vote_add(struct vote *vote, struct slice text, bool is_integer)
     vote->integers += is_integer;
     vote->floats += !is_integer;
     vote->has_fraction |= look >= CELL_POINT;
+    vote->has_point |= look == CELL_POINT && groups == CELL_UNGROUPED;
     if (look != CELL_FLOAT || cell_has_digit_first(text)) {
         vote->has_digits = true;
         vote->has_exponent |= look == CELL_FLOAT;
@@ -136,17 +138,23 @@ bool vote_has_groups(const struct vote *vote, enum cell_groups groups)
     return vote->groups >> groups & 1;
 }
 
+bool vote_has_only_couples(const struct vote *vote)
+{
+    return vote_has_groups(vote, CELL_COUPLE) && !vote->has_point;
+}
+
 static bool has_lists(const struct vote *vote)
 {
     return vote->lists > (vote->integers + vote->floats) / LIST_SHARE &&
-           (vote_has_groups(vote, CELL_TRIPLES) || vote_has_groups(vote, CELL_THOUSANDS));
+           (vote->groups & ~(1U << CELL_UNGROUPED | 1U << CELL_LIST)) != 0;
 }
 
 bool vote_doubts(const struct vote *vote, enum cell_groups groups)
 {
-    return groups != CELL_UNGROUPED &&
-           (has_lists(vote) ||
-            (groups != CELL_THOUSANDS && !vote_has_groups(vote, CELL_THOUSANDS)));
+    if (groups == CELL_UNGROUPED || has_lists(vote))
+        return groups != CELL_UNGROUPED;
+    return (groups == CELL_TRIPLES || groups == CELL_PAIR) && !vote->has_point &&
+           !vote_has_groups(vote, CELL_THOUSANDS);
 }
 
 static enum field_type number_type(const struct vote *vote)

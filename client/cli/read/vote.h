@@ -7,7 +7,7 @@
  *
  *   1. Identifiers are strings: all numbers and codes have one width, none has a decimal separator,
  *      and more than one in 10,000 is written like 0316, 1E5A or 24E001 (field_fit.h).
- *      So are lists: beside 101,99,100, a value such as 118,119,121 is no number.
+ *      So are lists: beside 101,99,100, a value such as 118,119,121 or 4,5 is no number.
  *   2. Numbers, and then booleans, win unless more texts vote against them. *Words* do not vote if
  *      they are few. *Codes* always do. A code is a text that begins with a digit, such as 1.2.3.
  *      Among whole numbers, so is one such as A12. More booleans beat only whole numbers.
@@ -43,6 +43,7 @@ struct vote {
     uint8_t width; /* The bytes of each number and code; 0: there is none; UINT8_MAX: they vary. */
     bool has_digits;   /* A number was written with digits. */
     bool has_fraction; /* A number had a decimal separator. */
+    bool has_point;    /* It could only be a point. */
     bool has_quoted;
     bool has_exponent, has_negative;
     bool has_large, has_unsigned; /* A whole number was beyond 2^53; from 2^63 to below 2^64. */
@@ -59,6 +60,8 @@ void vote_add_string(struct vote *vote, struct slice text);
 bool vote_has_identifiers(const struct vote *vote);
 /** Whether the values leave open that a number with these groups is an amount, and not a list. */
 bool vote_doubts(const struct vote *vote, enum cell_groups groups);
+/** Whether it has values such as 4,5, and none that shows them to be numbers, such as 4.5. */
+bool vote_has_only_couples(const struct vote *vote);
 /** Whether a value with these groups has been counted. */
 bool vote_has_groups(const struct vote *vote, enum cell_groups groups);
 /** The type by the values so far. It is 0 if none has shown one. */

@@ -197,10 +197,10 @@ def test_short_rows_are_judged_by_the_whole_file(site, tmp_path, short_first):
     assert "4502 rows" in ok(site, "import", "--table", "short", "--dry-run", tmp_path / "a.csv").stdout
 
 
-def test_an_empty_text_is_a_value_of_an_existing_string_field(site):
+def test_an_empty_text_is_a_value_of_a_string_field(site):
     ok(site, "write", "--db", "cleared", data='t fault="E42" 1\n')
     ok(site, "import", "--db", "cleared", "--table", "t", data='time,fault,new\n2026-01-31T00:00Z,"",""\n')
-    assert fields(site, "cleared") == ['fault="E42"', 'fault=""']
+    assert fields(site, "cleared") == ['fault="E42"', 'fault="",new=""']
 
 
 def test_files_of_loggers_need_no_options(site, tmp_path):
@@ -344,6 +344,20 @@ def test_a_dump_keeps_the_values_of_a_field_whose_type_has_changed(site, tmp_pat
         "tank v=21.5 2", "tank v_integer=9007199254740993i 3"]
 
 
+@pytest.mark.parametrize("piped", [False, True])
+def test_a_second_field_takes_no_name_that_the_input_has(site, tmp_path, piped):
+    text = 't s=1 1\nt s="x" 2\nt s_string="real" 2\n'
+    (tmp_path / "a.lp").write_text(text)
+    ok(site, "import", "--db", f"taken-{piped}", "-" if piped else tmp_path / "a.lp", data=text)
+    assert fields(site, f"taken-{piped}") == ["s=1", 's_string="real",s_string_string="x"']
+
+
+def test_a_series_of_prometheus_keeps_its_own_label(site):
+    ok(site, "import", "--db", "external", "--tag", "job=ext",
+       data=f'{{__name__="m", job="own"}} 1 {NOON}000\n{{__name__="m"}} 2 {NOON}000\n')
+    assert [row.split()[0] for row in stored(site, "external")] == ["m,job=ext", "m,job=own"]
+
+
 def test_stated_types_of_csv_follow_the_same_rule(site, tmp_path):
     ok(site, "write", "--db", "stated", data="t n=1i 1\n")
     files = [tmp_path / "1.csv", tmp_path / "2.csv"]
@@ -414,7 +428,7 @@ def test_the_summary_has_other_times_and_skipped_lines(site):
 
 def test_a_value_that_is_lost_fails_the_import_and_one_that_is_kept_does_not(site):
     ok(site, "import", "--db", "cells", "--table", "t", data="time,a\n2026-01-31,1\n2026-02-01,Bad Input\n")
-    result = site.run("import", "--db", "cells", "--table", "t", data="time;a;b\n2026-02-02T00:00Z;1,234;5\n")
+    result = site.run("import", "--db", "cells", "--table", "t", data="time;a;b\n2026-02-02T00:00Z;1,034;5\n")
     assert result.returncode == 1 and "1 invalid value was skipped" in result.stderr, result.stderr
     assert [row.rsplit(" ", 1)[0] for row in stored(site, "cells")] == ["t a=1", 't a_string="Bad Input"', "t b=5"]
 

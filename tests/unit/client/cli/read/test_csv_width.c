@@ -38,12 +38,12 @@ Test(csv_width, notices_a_truncated_line)
 {
     static const struct example examples[] = {
         {{.table = "t"},
-         "time,a,b\n" ONE ",1,2\n" TWO ",3\n",
-         "t a=1,b=2 60\n",
+         "time,a,b\n" ONE ",1.5,2\n" TWO ",3\n",
+         "t a=1.5,b=2 60\n",
          "bad 3: the row has fewer"},
         {{.table = "t"},
-         "time,a,b\n" ONE ",1\n" TWO ",2,3\n",
-         "t a=2,b=3 120\n",
+         "time,a,b\n" ONE ",1\n" TWO ",2.5,3\n",
+         "t a=2.5,b=3 120\n",
          "bad 2: the row has fewer"},
         {{.table = "t"},
          "time,a,b\n" ONE ",1\n" TWO ",2\n" THREE ",3.5,4\n2026-01-31T00:04Z,5",
@@ -70,6 +70,38 @@ Test(csv_width, ignores_the_same_surplus_in_all_rows)
         {{.table = "t"},
          "time,a,b,\n" ONE ",1,2,\n" TWO ",3,4\n",
          "t a=1,b=2 60\nt a=3,b=4 120\n",
+         ""},
+    };
+
+    check(examples, sizeof examples / sizeof *examples);
+}
+
+Test(csv_width, compares_longer_rows_with_the_short_ones)
+{
+    static const struct example examples[] = {
+        {{.table = "t"},
+         "time,t,h,note\n" ONE ",21,5,40.5\n" TWO ",22,41.5\n" THREE ",22,42.5\n",
+         "",
+         "in column 3"},
+        {{.table = "t"},
+         "time,p,q,note\n" ONE ",999.5,8\n" TWO ",998.5,8\n" THREE ",1,234.5,7\n",
+         "",
+         "in column 2"},
+        {{.table = "t"},
+         "time,s,v,note\n" ONE ",Smith,J,4\n" TWO ",Doe,5\n" THREE ",Roe,6\n",
+         "",
+         "in column 3"},
+        {{.table = "t"},
+         "time,t,h,note\n" ONE ",21,5,40\n" TWO ",22,41\n" THREE ",22,1,42\n",
+         "",
+         "end 0: line 2: the rows are not as wide"},
+        {{.table = "t"},
+         "time,s,v,note\n" ONE ",Doe,4,ok\n" TWO ",Doe,5.5\n" THREE ",Roe,6.5\n",
+         "t s=\"Doe\",v=4,note=\"ok\" 60\nt s=\"Doe\",v=5.5 120\nt s=\"Roe\",v=6.5 180\n",
+         ""},
+        {{.table = "t", .decimal = '.'},
+         "time,t,h,n\n" ONE ",21,5,40.5\n" TWO ",22,41.5\n" THREE ",22,42.5\n",
+         "t t=21,h=5,n=40.5 60\nt t=22,h=41.5 120\nt t=22,h=42.5 180\n",
          ""},
     };
 

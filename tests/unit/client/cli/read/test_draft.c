@@ -137,6 +137,31 @@ Test(draft, takes_no_local_time_for_utc)
         {{.table = "t"}, "time,v\n1/31/2026 1:00 PM,1\n", "", "--zone UTC"},
         {{.table = "t"}, "time;v\n2026-01-31 00:00;1\n", "", "--zone UTC"},
         {{.table = "t", .time_format = "%d%m%Y"}, "time,v\n31012026,1\n", "", "--zone UTC"},
+        {{.table = "t"}, "time,v\n2026-01-31 1:05 PM,1\n", "", "--zone UTC"},
+        {{.table = "t"}, "time\tv\n2026-01-31 00:00\t1,5\n", "", "decimal commas suggest"},
+        /* Or mentions another zone. */
+        {{.table = "t"}, "Local time,v\n2026-01-31 00:00,1\n", "", "\"Local time\" suggests"},
+        {{.table = "t"}, "Time (Europe/Berlin),v\n2026-01-31 00:00,1\n", "", "suggests"},
+        {{.table = "t"}, "Zeit (MEZ),v\n2026-01-31 00:00,1\n", "", "suggests"},
+        {{.table = "t"}, "# Time zone: Central\ntime,v\n2026-01-31 00:00,1\n", "", "suggests"},
+        {{.table = "t"}, "time,v\nGMT-5,kW\n2026-01-31 00:00,1\n", "", "suggests"},
+        {{.table = "t"}, "time,v,z\n2026-01-31 00:00,1,+01:00\n", "", "\"z\" suggests"},
+        {{.table = "t"}, "{\"time\":\"2026-01-31\",\"utcOffset\":3600}", "", "suggests"},
+        {{.table = "t"},
+         "time,v\n2026-01-31 00:00,1\n2026-01-31 01:05+01:00,2\n",
+         "",
+         "others have one"},
+        {{.table = "t"}, "time,zone,tz\n2026-01-31 00:00,3,UTC\n", "t zone=3,tz=\"UTC\" 0\n", ""},
+        {{.table = "t"}, "time,tz\n2026-01-31 00:00Z,CET\n", "t tz=\"CET\" 0\n", ""},
+        {{.table = "t"}, "# Timezone: UTC\ntime,v\n2026-01-31 00:00,1\n", "t v=1 0\n", "skipped"},
+        {{.table = "t", .has_local_zone = true},
+         "Date,Time UTC,v\n2026-01-31,00:01,1\n",
+         "t v=1 60\n",
+         ""},
+        {{.table = "t", .has_local_zone = true},
+         "time,v\nUTC,kW\n2026-01-31 00:01,1\n",
+         "t v=1 60\n",
+         "skipped"},
     };
 
     check(examples, sizeof examples / sizeof *examples);
@@ -178,7 +203,7 @@ Test(draft, takes_no_list_for_a_number)
          "time,a,v\n2026-01-31,0.5,\"640,480\"\n",
          "",
          "end 0: column \"v\" has groups"},
-        {{.table = "t"},
+        {{.table = "t", .zone = "UTC"},
          "time,a,v\n2026-01-31,\"0,5\",\"640,500\"\n",
          "t a=0.5,v=640.5 0\n",
          "decimal comma"},
@@ -198,6 +223,31 @@ Test(draft, takes_no_list_for_a_number)
         {{.table = "t"},
          "time,v\n2026-01-31,1 000\n2026-02-01,1 000 000 000 001\n",
          "t v=1000 0\nt v=1000000000001 86400\n",
+         ""},
+    };
+
+    check(examples, sizeof examples / sizeof *examples);
+}
+
+Test(draft, tells_lists_from_numbers_by_the_other_values)
+{
+    static const struct example examples[] = {
+        {{.table = "t"},
+         "time,v\n2026-01-31,\"1,2,3\"\n2026-02-01,\"4,5\"\n2026-02-02,7\n",
+         "t v=\"1,2,3\" 0\nt v=\"4,5\" 86400\nt v=\"7\" 172800\n",
+         ""},
+        {{.table = "t"},
+         "time,l,v\n2026-01-31T00:00Z,\"1,2\",20.5\n",
+         "",
+         "end 0: column \"l\" has commas"},
+        {{.table = "t"},
+         "time,v\n2026-01-31,\"98,101,121\"\n",
+         "",
+         "end 0: column \"v\" has groups"},
+        {{.table = "t"}, "time,v\n2026-01-31,101 205\n2026-02-01,99 101\n", "", "has groups"},
+        {{.table = "t"},
+         "time,v\n2026-01-31,999.5\n2026-02-01,1 234\n",
+         "t v=999.5 0\nt v=1234 86400\n",
          ""},
         {{.table = "t"}, "time,v\n2026-01-31,\"118,119.5\"\n", "t v=118119.5 0\n", ""},
         {{.table = "t", .decimal = '.'},
@@ -266,8 +316,21 @@ Test(draft, stores_an_empty_or_missing_value_only_in_a_string_field)
          "old s=\"\",s2=\"none\" 0\n",
          ""},
         {{.table = "old"}, "{\"time\":\"2026-01-31\",\"s\":\"\",\"f\":\"\"}", "old s=\"\" 0\n", ""},
-        {{.table = "t"}, "time,a,b\n2026-01-31,\"\",1\n", "t b=1 0\n", ""},
+        {{.table = "t"}, "time,a,b\n2026-01-31,\"\",1\n", "t a=\"\",b=1 0\n", ""},
+        {{.table = "t"}, "time,a\n2026-01-31,\"\"\n2026-02-01,1\n", "t a=1 86400\n", "skipped"},
         {{.table = "old"}, "\"time\",\"s\",\"f\"\n\"2026-01-31\",\"\",\"1\"\n", "old f=1 0\n", ""},
+    };
+
+    check(examples, sizeof examples / sizeof *examples);
+}
+
+Test(draft, keeps_the_strings_of_influxdb_that_look_like_numbers)
+{
+    static const struct example examples[] = {
+        {{0},
+         "name,tags,time,z,f,v\nt,,1769817600,12,1.10,0.5\nt,,1769817601,007,2,10\n",
+         "t z=\"12\",f=\"1.10\",v=0.5 0\nt z=\"007\",f=\"2\",v=10 1\n",
+         ""},
     };
 
     check(examples, sizeof examples / sizeof *examples);
@@ -313,7 +376,7 @@ Test(draft, gives_no_value_the_time_of_another_in_silence)
          "A,a,B,b\n2026-01-31 00:00,1,2026-01-31 00:00,2\n2026-01-31 00:01,1,2026-01-31 00:05,2\n",
          "",
          "both \"A\" and \"B\""},
-        {{.table = "t"},
+        {{.table = "t", .zone = "UTC"},
          "Local,UTC,v\n2026-01-31 01:00,2026-01-31 00:00,1\n2026-01-31 02:00,2026-01-31 01:00,1\n",
          "",
          "both \"Local\" and \"UTC\""},

@@ -278,9 +278,9 @@ Test(intake, guesses_nothing_in_silence)
 {
     static const struct example examples[] = {
         {{.table = "t", .zone = "UTC"},
-         "time;v\n2026-01-31;1,234\n",
+         "time;v\n2026-01-31;1,034\n",
          "",
-         "lost 2: column \"v\": \"1,234\" may have"},
+         "lost 2: column \"v\": \"1,034\" may have"},
         {{.table = "t", .decimal = '.', .zone = "UTC"},
          "time;v\n2026-01-31;1,234\n",
          "t v=1234 0\n",
@@ -795,7 +795,7 @@ Test(intake, loses_at_most_the_value_of_a_bad_cell)
          "t a_string_string=\"off\",a_string=\"x\" 0\n",
          "kept in"},
         {{.table = "t", .zone = "UTC"},
-         "time;a;b\n2026-01-31;1,234;5\n",
+         "time;a;b\n2026-01-31;1,034;5\n",
          "t b=5 0\n",
          "lost 2: column \"a\""},
         {{.table = "t"}, "{\"time\":\"2026-01-31\",\"\":1,\"b\":2}", "t b=2 0\n", "lost 1"},
