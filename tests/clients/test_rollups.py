@@ -23,7 +23,7 @@ SETUP = """CREATE DATABASE d WITH DURATION 1d NAME raw; CREATE DATABASE other;
 RANGE = "time >= {start}s AND time < {end}s"
 STATEMENTS = [
     ("SELECT * INTO long.copy FROM cpu WHERE RANGE GROUP BY *", "long.copy"),
-    ("SELECT * INTO long.flat FROM cpu WHERE RANGE AND host = 'a' AND core = '0'", "long.flat"),
+    ("SELECT * INTO long.one FROM cpu WHERE RANGE AND host = 'a' AND core = '0' GROUP BY host, core", "long.one"),
     ("SELECT * INTO other.autogen.:MEASUREMENT FROM /.*/ WHERE RANGE GROUP BY *", "other../^(cpu|mem)$/"),
     ("SELECT v * 2 AS twice, state INTO other..picked FROM cpu WHERE RANGE AND v > 50 GROUP BY host, core",
      "other..picked"),
@@ -37,7 +37,7 @@ STATEMENTS = [
     ("SELECT derivative(mean(v), 1s) INTO long.rate FROM cpu WHERE RANGE GROUP BY time(2s), host", "long.rate"),
     ("SELECT max(m) INTO long.nested FROM (SELECT mean(v) AS m FROM cpu GROUP BY time(1s), host) WHERE RANGE "
      "GROUP BY time(4s)", "long.nested"),
-    ("SELECT mean(v) INTO long.nothing FROM absent WHERE RANGE GROUP BY time(1s)", "long.nothing"),
+    ("SELECT mean(v) INTO long.nothing FROM cpu WHERE RANGE AND v < 0 GROUP BY time(1s)", "long.nothing"),
 ]
 
 # RESAMPLE, the columns, the target, the rest, and the source that has the result.

@@ -172,7 +172,7 @@ OTHER_STATEMENTS = {
     "a table is read once": ["SELECT count(usage) FROM cpu, cpu"],
     "the name default stands for the default policy": ['SELECT count(usage) FROM "default".cpu'],
     "fewer words are reserved": ["SELECT count(name) FROM user"],
-    "": ["SELECT count(usage) INTO other FROM none"],
+    "a copy of a table that does not exist is refused": ["SELECT count(usage) INTO other FROM none"],
 }
 
 

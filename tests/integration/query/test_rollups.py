@@ -230,7 +230,7 @@ def test_a_wide_table_is_rolled_up_and_a_table_that_fails_stops_no_other(make_cl
                 f"m{n}": n for n in fields[1]}
         must(node.run("delete", "--db", "plant", "--table", "plc", "--where", "id=none", "--yes"))
         wait_until(lambda: all(shard["head_bytes"] < 4096 for shard in node.status()["shards"]), "no seal")
-    do(node, "plant", "SELECT * INTO one FROM plc WHERE id = '2'")
+    do(node, "plant", "SELECT * INTO one FROM plc WHERE id = '2' GROUP BY id")
     assert len(row_of("SELECT * FROM one")) == 1501
 
     write(node, [f'belt line="a" {START * S}', f"pump bar=4 {START * S}"])

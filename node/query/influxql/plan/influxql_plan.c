@@ -73,8 +73,8 @@ static void warn_of_type(const struct influxql_job *with, const struct influxql_
                 quote(slice_from_text(input->name)).text, quote(slice_from_text(table)).text, fate,
                 field_type_name(input->type));
 
-    if (with->pin != NULL)
-        err_save(with->pin->loss, err);
+    if (with->loss != NULL)
+        err_save(with->loss, err);
     influxql_response_warn(with->response, "%s", err_detail());
 }
 

@@ -159,7 +159,7 @@ const struct job_field *influxql_plan_field(const struct influxql_input *input,
                                             const struct job_table *table);
 
 /** Warn if the plan leaves out the values of a table because another type has won, and set
- * `converts`. A continuous query reports a loss instead. */
+ * `converts`. With INTO, that also goes to the job's `loss`. */
 void influxql_plan_check_types(struct influxql_plan *plan);
 
 /** Refuse arithmetic whose operands are in different tables, since each table is computed by itself

@@ -43,4 +43,7 @@ MUST_CHECK enum err influxql_tables_keep(struct influxql_plan *plan,
 uint32_t influxql_tables_batch(const struct influxql_plan *plan, uint32_t at, uint32_t most,
                                struct bytes *names);
 
+/** The column of a list that has texts of this kind, or NULL. */
+const struct column *influxql_tables_texts(const struct columns *list, enum column_kind kind);
+
 #endif

@@ -10,16 +10,15 @@
 enum { FIELDS_MAX = INFLUXQL_WARNINGS_MAX / 2 };
 enum { SUBJECT_SIZE = QUOTE_MAX + 32 };
 
-static void warn(struct influxql_response *response, const char *subject, const char *what,
-                 const char *name, const char *meant)
+static enum err describe(const char *subject, const char *what, const char *name, const char *meant)
 {
     char suggestion[QUOTE_MAX + 32] = "";
 
     if (meant != NULL)
         (void)snprintf(suggestion, sizeof suggestion, "; did you mean \"%s\"?",
                        quote(slice_from_text(meant)).text);
-    influxql_response_warn(response, "%s no %s \"%s\"%s", subject, what,
-                           quote(slice_from_text(name)).text, suggestion);
+    return err_set(ERR_INVALID, "%s no %s \"%s\"%s", subject, what,
+                   quote(slice_from_text(name)).text, suggestion);
 }
 
 /* ---- Tables -------------------------------------------------------------------------------- */
@@ -57,24 +56,30 @@ bool influxql_unknown_find_table(const struct influxql_job *with,
     return find_table(with, with->statement->clauses.sources, ret_table);
 }
 
-void influxql_unknown_warn_of_table(const struct influxql_job *with,
-                                    const struct influxql_unknown_table *table)
+enum err influxql_unknown_report_table(const struct influxql_job *with,
+                                       const struct influxql_unknown_table *table)
 {
     struct nearest_name nearest = nearest_name_of(slice_from_text(table->name));
     uint32_t count = 0;
     const struct job_table *tables = job_schema_tables(with->env->schema, table->database, &count);
     const char *meant = NULL;
+    bool writes = with->statement->clauses.into != NULL;
     char subject[SUBJECT_SIZE];
+    enum err err;
 
     for (uint32_t i = 0; i < count; i++) {
-        if (strcmp(tables[i].name, table->name) == 0)
-            return; /* It has just been created. */
+        if (strcmp(tables[i].name, table->name) == 0 && !writes)
+            return ERR_OK; /* It has just been created. */
         if (nearest_name_offer(&nearest, slice_from_text(tables[i].name)))
             meant = tables[i].name;
     }
     (void)snprintf(subject, sizeof subject, "database \"%s\" has",
                    quote(slice_from_text(table->database)).text);
-    warn(with->response, subject, "table", table->name, meant);
+    err = describe(subject, "table", table->name, meant);
+    if (writes)
+        return err_wrap(err, "nothing was written");
+    influxql_response_warn(with->response, "%s", err_detail());
+    return ERR_OK;
 }
 
 /* ---- Fields -------------------------------------------------------------------------------- */
@@ -89,28 +94,43 @@ static int compare_key(const void *name, const void *key)
     return strcmp(name, ((const struct influxql_key *)key)->name);
 }
 
+/* Fail with the nearest of the keys, or of their tags. */
+static enum err describe_key(const struct influxql_keys *keys, const char *name, bool is_tag)
+{
+    const struct influxql_plan *plan = keys->plan;
+    struct nearest_name nearest = nearest_name_of(slice_from_text(name));
+    char subject[SUBJECT_SIZE] = "the tables have";
+    const char *meant = NULL;
+
+    for (uint32_t i = 0; i < keys->count; i++) {
+        if ((!is_tag || keys->keys[i].type == INFLUXQL_CAST_TAG) &&
+            nearest_name_offer(&nearest, slice_from_text(keys->keys[i].name)))
+            meant = keys->keys[i].name;
+    }
+    if (plan->clauses->sources->subquery != NULL)
+        (void)snprintf(subject, sizeof subject, "the subquery has");
+    else if (plan->table_count == 1)
+        (void)snprintf(subject, sizeof subject, "table \"%s\" has",
+                       quote(slice_from_text(plan->tables[0]->name)).text);
+    return describe(subject, is_tag ? "tag" : "field", name, meant);
+}
+
 static void check_name(struct check *check, const struct influxql_expr *expr)
 {
     const struct influxql_keys *keys = check->keys;
-    const struct influxql_plan *plan = keys->plan;
-    char subject[SUBJECT_SIZE] = "the tables have";
-    struct nearest_name nearest;
-    const char *meant = NULL;
+    const struct influxql_job *with = keys->plan->with;
+    enum err err;
 
     if (check->left == 0 || expr->kind != INFLUXQL_NAME || expr->cast == INFLUXQL_CAST_TAG ||
         expr->cast >= INFLUXQL_CAST_ROW || influxql_tree_is_time(expr) ||
         bsearch(expr->text, keys->keys, keys->count, sizeof *keys->keys, compare_key) != NULL)
         return;
-    nearest = nearest_name_of(slice_from_text(expr->text));
-    for (uint32_t i = 0; i < keys->count; i++) {
-        if (nearest_name_offer(&nearest, slice_from_text(keys->keys[i].name)))
-            meant = keys->keys[i].name;
-    }
     check->left--;
-    if (plan->table_count == 1)
-        (void)snprintf(subject, sizeof subject, "table \"%s\" has",
-                       quote(slice_from_text(plan->tables[0]->name)).text);
-    warn(plan->with->response, subject, "field", expr->text, meant);
+    err = describe_key(keys, expr->text, false);
+    if (with->loss != NULL)
+        err_save(with->loss, err);
+    else
+        influxql_response_warn(with->response, "%s", err_detail());
 }
 
 static void check_selected(struct check *check, const struct influxql_expr *expr)
@@ -135,12 +155,43 @@ static void check_condition(struct check *check, const struct influxql_expr *exp
 void influxql_unknown_warn_of_fields(const struct influxql_keys *keys)
 {
     const struct influxql_plan *plan = keys->plan;
-    struct check check = {keys, FIELDS_MAX};
+    const struct influxql_source *source = plan->clauses->sources;
+    struct check check = {keys, plan->with->loss != NULL ? 1 : FIELDS_MAX};
 
+    /* The columns of a subquery without rows are unknown, so one of several proves nothing. */
+    if (source->subquery != NULL && (source->next != NULL || plan->with->loss == NULL))
+        return;
     /* A continuous query may be created before its fields, and runs without a reader. */
     if (plan->table_count == 0 || keys->count == 0 || plan->with->pin != NULL ||
         plan->with->statement->kind != INFLUXQL_SELECT)
         return;
     check_selected(&check, plan->clauses->fields);
     check_condition(&check, plan->clauses->where);
+}
+
+/* ---- Tags ---------------------------------------------------------------------------------- */
+
+static bool has_tag(const struct influxql_keys *keys, const char *name)
+{
+    const struct influxql_key *key =
+        keys->count > 0 ? bsearch(name, keys->keys, keys->count, sizeof *key, compare_key) : NULL;
+
+    /* A field of the same name comes just before the tag. */
+    return key != NULL && (key->type == INFLUXQL_CAST_TAG ||
+                           (key + 1 < keys->keys + keys->count && compare_key(name, key + 1) == 0));
+}
+
+enum err influxql_unknown_check_tags(const struct influxql_keys *keys)
+{
+    const struct influxql_clauses *clauses = keys->plan->clauses;
+
+    for (const struct influxql_expr *at = clauses->groups; at != NULL; at = at->next) {
+        if (at->kind == INFLUXQL_NAME && at->text[0] != '\0' && !has_tag(keys, at->text))
+            return describe_key(keys, at->text, true);
+    }
+    for (const struct influxql_expr *at = clauses->fields; at != NULL; at = at->next) {
+        if (at->kind == INFLUXQL_NAME && at->cast == INFLUXQL_CAST_TAG && !has_tag(keys, at->text))
+            return describe_key(keys, at->text, true);
+    }
+    return ERR_OK;
 }

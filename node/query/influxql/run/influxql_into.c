@@ -10,8 +10,10 @@
  * passed influxql_into_check.h. A result that fits into one batch is then written. A larger one is
  * discarded batch by batch, and the SELECT runs a second time:
  *
- *     HOLDING --a full batch--> DISCARDING --the SELECT ends--> STORING
- *        '------------------ the SELECT ends ---------------------^
+ *     STARTING --> LISTING --> HOLDING --a full batch--> DISCARDING --the SELECT ends--> STORING
+ *                                 '------------------ the SELECT ends ---------------------^
+ *
+ * LISTING gets the tags of the target, if the check needs them.
  *
  * The second run is checked too, since the source may have changed. A continuous query begins with
  * STORING, and reports a refused value as a loss.
@@ -33,7 +35,7 @@
 #include "storage/base/clk.h"
 #include "storage/text/quote.h"
 
-enum into_phase { HOLDING, DISCARDING, STORING };
+enum into_phase { STARTING, LISTING, HOLDING, DISCARDING, STORING };
 
 struct into {
     struct job job;
@@ -42,6 +44,7 @@ struct into {
     struct influxql_response response; /* The response of the SELECT. */
     struct job *select;                /* Owned. NULL once it has finished. */
     struct policy_storage target;
+    struct job_request tags;
     const char *const *columns; /* The current series' columns, which belong to the plan. */
     size_t head_size;           /* The size of its head, without the tags of top() and bottom(). */
     uint64_t head_hash;         /* The hash of those bytes. */
@@ -73,20 +76,6 @@ static void take_series(struct influxql_response *response, const struct influxq
     influxql_into_check_series(&into->check, series);
 }
 
-/* Whether a column is one of the names in top(field, names, count) or bottom(). */
-static bool is_listed_by_top(const struct influxql_expr *field, const char *column)
-{
-    for (; field != NULL; field = field->next) {
-        if (field->kind != INFLUXQL_CALL || field->count <= 2)
-            continue;
-        for (const struct influxql_expr *at = field->first->next; at->next != NULL; at = at->next) {
-            if (strcmp(at->text, column) == 0)
-                return true;
-        }
-    }
-    return false;
-}
-
 static bool accepts_value(struct into *into, int64_t time_ns, uint32_t column,
                           const struct line_field *value)
 {
@@ -114,7 +103,8 @@ static void take_row(struct influxql_response *response, const struct influxql_c
 
     job_rows_untag(rows, into->head_size);
     for (uint32_t i = 1; i < response->column_count; i++) {
-        if (cells[i].type == FIELD_STRING && is_listed_by_top(fields, into->columns[i]))
+        if (cells[i].type == FIELD_STRING &&
+            influxql_into_check_is_listed(fields, into->columns[i]))
             job_rows_tag(rows, (struct tag){slice_from_text(into->columns[i]), cells[i].text});
     }
     job_rows_row(rows, (int64_t)cells[0].bits);
@@ -125,7 +115,7 @@ static void take_row(struct influxql_response *response, const struct influxql_c
 
         if (cell->type == INFLUXQL_CELL_NULL ||
             (cell->type == FIELD_FLOAT && !isfinite(float_from_bits(cell->bits))) ||
-            is_listed_by_top(fields, into->columns[i]))
+            influxql_into_check_is_listed(fields, into->columns[i]))
             continue;
         if (cell->type == FIELD_STRING)
             value.text = cell->text;
@@ -247,6 +237,24 @@ static enum err end_run(struct into *into, struct job_env *env)
     return influxql_select_new(&into->inner_with, &into->select);
 }
 
+static enum err list_tags(struct into *into, struct job_env *env, enum job_next *next)
+{
+    enum err err = err_restore(&into->tags.outcome);
+
+    if (into->phase == STARTING && influxql_into_check_query(&into->check, &into->tags.query)) {
+        env->requests = &into->tags;
+        env->request_count = 1;
+        into->phase = LISTING;
+        *next = JOB_REQUEST;
+        return ERR_OK;
+    }
+    if (err == ERR_OK)
+        err = influxql_into_check_take_tags(&into->check, &into->tags.columns);
+    job_request_clear(env, &into->tags);
+    into->phase = HOLDING;
+    return err;
+}
+
 static enum err advance(struct into *into, struct job_env *env, enum job_next *next)
 {
     enum err err = ERR_OK;
@@ -278,6 +286,8 @@ static enum err step(struct job *job, struct job_env *env, enum job_next *ret_ne
     enum err err = err_restore(&into->failure);
 
     *ret_next = JOB_MORE;
+    if (into->phase < HOLDING)
+        return list_tags(into, env, ret_next);
     if (err == ERR_OK && into->is_writing)
         end_write(into, &env->write);
     if (err == ERR_OK)
@@ -309,7 +319,8 @@ static void free_job(struct job *job, struct job_env *env)
     struct into *into = (struct into *)job;
 
     end_select(into, env);
-    influxql_into_check_clear(&into->check);
+    job_request_clear(env, &into->tags);
+    influxql_into_check_fini(&into->check);
     job_rows_fini(&env->write.rows);
     job_memory_free(&env->memory, job);
 }
@@ -328,7 +339,7 @@ enum err influxql_into_new(const struct influxql_job *with, struct job **ret_job
     into->job = (struct job){.step = step, .free = free_job, .fail = fail};
     into->with = with;
     memcpy(into->target.text, target->info.name.data, target->info.name.size);
-    into->phase = with->pin != NULL ? STORING : HOLDING;
+    into->phase = with->pin != NULL ? STORING : STARTING;
     into->began_ns = clk_now_ns();
     into->batch_oldest_ns = INT64_MAX;
     influxql_into_check_init(&into->check, with, target);
@@ -337,6 +348,7 @@ enum err influxql_into_new(const struct influxql_job *with, struct job **ret_job
     into->inner_with = *with;
     into->inner_with.response = &into->response;
     into->inner_with.into = with->pin == NULL ? &into->check : NULL;
+    into->inner_with.loss = with->pin != NULL ? with->pin->loss : &into->failure;
     err = influxql_select_new(&into->inner_with, &into->select);
     if (err != ERR_OK) {
         free_job(&into->job, with->env);

@@ -3,6 +3,8 @@
 #include <stdio.h>
 
 #include "client/common/formats/field_fit.h"
+#include "node/query/influxql/plan/influxql_tables.h"
+#include "node/query/influxql/plan/influxql_unknown.h"
 #include "node/query/influxql/run/influxql_subquery.h"
 #include "storage/base/check.h"
 #include "storage/base/rand.h"
@@ -32,6 +34,13 @@ static struct quote quoted(const char *name)
 static uint64_t hash_name(const char *name)
 {
     return key_hash(name, strlen(name));
+}
+
+static bool has_kind(const struct influxql_expr *list, enum influxql_expr_kind kind)
+{
+    while (list != NULL && list->kind != kind)
+        list = list->next;
+    return list != NULL;
 }
 
 /* ---- Ranges of time ------------------------------------------------------------------------ */
@@ -114,6 +123,74 @@ void influxql_into_check_clear(struct influxql_into_check *check)
     check->read = check->written = (struct influxql_spans){0};
 }
 
+void influxql_into_check_fini(struct influxql_into_check *check)
+{
+    influxql_into_check_clear(check);
+    job_memory_free(&check->with->env->memory, check->tags.slots);
+}
+
+/* ---- The tags of the target ---------------------------------------------------------------- */
+
+static uint64_t hash_tag(struct slice table, struct slice tag)
+{
+    return rand_mix(key_hash(table.data, table.size)) + key_hash(tag.data, tag.size);
+}
+
+static bool compares_with_text(const struct influxql_expr *expr)
+{
+    for (; expr != NULL; expr = expr->next) {
+        if (influxql_tree_is_op(expr, INFLUXQL_EQUAL) ? has_kind(expr->first, INFLUXQL_TEXT)
+                                                      : compares_with_text(expr->first))
+            return true;
+    }
+    return false;
+}
+
+static bool may_fix_tag(const struct influxql_clauses *clauses)
+{
+    for (const struct influxql_source *at = clauses->sources; at != NULL; at = at->next) {
+        if (at->subquery != NULL && may_fix_tag(at->subquery))
+            return true;
+    }
+    return compares_with_text(clauses->where);
+}
+
+bool influxql_into_check_query(const struct influxql_into_check *check, struct query *ret_query)
+{
+    const struct influxql_clauses *clauses = &check->with->statement->clauses;
+    const struct influxql_expr *named = clauses->into->table;
+    bool keeps_all =
+        clauses->sources->subquery == NULL && has_kind(clauses->groups, INFLUXQL_WILDCARD);
+
+    if (keeps_all || !may_fix_tag(clauses))
+        return false;
+    *ret_query = (struct query){.database = check->target->info.name.data,
+                                .table = named != NULL ? named->text : "",
+                                .from_ns = INT64_MIN,
+                                .to_ns = INT64_MAX,
+                                .about = QUERY_LABELS};
+    return true;
+}
+
+enum err influxql_into_check_take_tags(struct influxql_into_check *check,
+                                       const struct columns *list)
+{
+    const struct influxql_expr *named = check->with->statement->clauses.into->table;
+    const struct column *tags = influxql_tables_texts(list, COLUMN_TAG);
+    const struct column *tables = influxql_tables_texts(list, COLUMN_FIELD);
+    struct job_memory *memory = &check->with->env->memory;
+
+    for (uint32_t row = 0; tags != NULL && (named != NULL || tables != NULL) && row < list->rows;
+         row++) {
+        struct slice table =
+            named != NULL ? slice_from_text(named->text) : columns_text(tables, row);
+
+        if (span_of(&check->tags, hash_tag(table, columns_text(tags, row)), memory) == NULL)
+            return memory->refused;
+    }
+    return ERR_OK;
+}
+
 /* ---- Plans --------------------------------------------------------------------------------- */
 
 static bool reads_target(const struct influxql_into_check *check, const struct influxql_plan *plan)
@@ -132,13 +209,6 @@ static bool reads_target(const struct influxql_into_check *check, const struct i
         }
     }
     return false;
-}
-
-static bool has_kind(const struct influxql_expr *list, enum influxql_expr_kind kind)
-{
-    while (list != NULL && list->kind != kind)
-        list = list->next;
-    return list != NULL;
 }
 
 static bool has_name(const struct influxql_expr *list, const char *name)
@@ -161,20 +231,56 @@ static bool stays_tag(const struct influxql_plan *plan, const char *tag)
     return stays;
 }
 
-/* Whether a condition, which may be NULL, allows only one value of a tag. */
-static bool fixes_tag(const struct influxql_expr *condition, const char *tag)
+bool influxql_into_check_is_listed(const struct influxql_expr *field, const char *column)
 {
-    if (condition == NULL)
-        return false;
-    if (influxql_tree_is_op(condition, INFLUXQL_EQUAL))
-        return has_name(condition->first, tag) && has_kind(condition->first, INFLUXQL_TEXT);
-    if (!influxql_tree_is_op(condition, INFLUXQL_AND))
-        return false;
-    for (condition = condition->first; condition != NULL; condition = condition->next) {
-        if (fixes_tag(condition, tag))
-            return true;
+    for (; field != NULL; field = field->next) {
+        if (field->kind != INFLUXQL_CALL || field->count <= 2)
+            continue;
+        for (const struct influxql_expr *at = field->first->next; at->next != NULL; at = at->next) {
+            if (strcmp(at->text, column) == 0)
+                return true;
+        }
     }
     return false;
+}
+
+/* Find the comparison by which a condition, which may be NULL, allows only one value of a tag.
+ * Returns NULL if there is none. */
+static const struct influxql_expr *fixing_of(const struct influxql_expr *condition, const char *tag)
+{
+    const struct influxql_expr *found = NULL;
+
+    if (condition == NULL)
+        return NULL;
+    if (influxql_tree_is_op(condition, INFLUXQL_EQUAL) && has_name(condition->first, tag) &&
+        has_kind(condition->first, INFLUXQL_TEXT))
+        return condition;
+    if (!influxql_tree_is_op(condition, INFLUXQL_AND))
+        return NULL;
+    for (condition = condition->first; condition != NULL && found == NULL;
+         condition = condition->next)
+        found = fixing_of(condition, tag);
+    return found;
+}
+
+/* Note a tag that the result loses, if a condition fixes it to a value other than none. */
+static void note_if_fixed(struct influxql_into_check *check, const struct influxql_plan *plan,
+                          const char *tag)
+{
+    const struct influxql_expr *fixing = NULL, *name, *value;
+    uint32_t at = 0;
+
+    for (; plan != NULL && fixing == NULL; plan = plan->outer)
+        fixing = fixing_of(plan->clauses->where, tag);
+    if (fixing == NULL ||
+        influxql_into_check_is_listed(check->with->statement->clauses.fields, tag))
+        return;
+    name = fixing->first->kind == INFLUXQL_NAME ? fixing->first : fixing->first->next;
+    value = name == fixing->first ? name->next : fixing->first;
+    while (at < check->fixed_count && strcmp(check->fixed[at], tag) != 0)
+        at++;
+    if (value->text[0] != '\0' && at == check->fixed_count && at < QUERY_TAGS_MAX)
+        check->fixed[check->fixed_count++] = name->text;
 }
 
 /* Whether the statement shows that its author has thought of the tag, or has chosen other tags. */
@@ -185,7 +291,7 @@ static bool gives_up_tag(const struct influxql_plan *plan, const char *tag)
     if (groups != NULL && !has_kind(groups, INFLUXQL_WILDCARD))
         return true;
     for (; plan != NULL; plan = plan->outer) {
-        if (has_name(plan->clauses->fields, tag) || fixes_tag(plan->clauses->where, tag))
+        if (has_name(plan->clauses->fields, tag) || fixing_of(plan->clauses->where, tag) != NULL)
             return true;
     }
     return false;
@@ -269,7 +375,15 @@ enum err influxql_into_check_plan(struct influxql_into_check *check,
     if (plan->clauses->sources->subquery == NULL) {
         bool is_in_place = reads_target(check, plan);
 
-        err = check_tags(keys, is_in_place);
+        for (uint32_t i = 0; i < keys->count; i++) {
+            if (keys->keys[i].type == INFLUXQL_CAST_TAG && !stays_tag(plan, keys->keys[i].name))
+                note_if_fixed(check, plan, keys->keys[i].name);
+        }
+        /* A misspelled tag explains best why the real one is lost. */
+        err = influxql_unknown_check_tags(keys);
+        if (err != ERR_OK)
+            err_save(&check->unknown_tag, err);
+        err = err == ERR_OK ? check_tags(keys, is_in_place) : ERR_OK;
         if (err == ERR_OK && is_in_place)
             err = note_inputs(check, plan);
     }
@@ -277,6 +391,19 @@ enum err influxql_into_check_plan(struct influxql_into_check *check,
 }
 
 /* ---- Values -------------------------------------------------------------------------------- */
+
+/* Find a fixed tag that the current series must not lose, whatever its fields. */
+static const char *find_lost_tag(const struct influxql_into_check *check)
+{
+    for (uint32_t i = 0; i < check->fixed_count; i++) {
+        uint64_t key = hash_tag(slice_from_text(check->table), slice_from_text(check->fixed[i]));
+
+        if (!check->has_aggregates ||
+            (check->tags.count > 0 && slot_of(&check->tags, key)->key != 0))
+            return check->fixed[i];
+    }
+    return NULL;
+}
 
 void influxql_into_check_series(struct influxql_into_check *check,
                                 const struct influxql_series *series)
@@ -289,6 +416,7 @@ void influxql_into_check_series(struct influxql_into_check *check,
                    series->name.data);
     check->source_hash = hash_name(check->source);
     check->table = named != NULL ? named->text : check->source;
+    check->lost_tag = find_lost_tag(check);
     table = job_schema_table(with->env->schema, check->target->info.name.data, check->table);
     for (uint32_t i = 0; series->columns[i] != NULL; i++) {
         const struct job_field *field =
@@ -302,6 +430,19 @@ void influxql_into_check_series(struct influxql_into_check *check,
         memset(check->written.slots, 0, check->written.capacity * sizeof *check->written.slots);
         check->written.count = 0;
     }
+}
+
+static enum err check_fixed(const struct influxql_into_check *check, uint32_t column)
+{
+    const char *tag = check->lost_tag != NULL ? check->lost_tag : check->fixed[0];
+
+    if (check->fixed_count == 0 || (check->lost_tag == NULL && check->types[column] != 0))
+        return ERR_OK;
+    return err_set(
+        ERR_INVALID,
+        "the rows would lose their tag \"%s\", so a copy for another of its values would "
+        "overwrite them: add it to GROUP BY, or match it with =~ to drop it",
+        quoted(tag).text);
 }
 
 static enum err check_type(struct influxql_into_check *check, int64_t time_ns, uint32_t column,
@@ -363,6 +504,10 @@ enum err influxql_into_check_value(struct influxql_into_check *check, uint64_t h
                        "select later rows with WHERE time, or lengthen that retention",
                        quote_time(time_ns).text, quote(check->target->info.name).text,
                        quote_time(check->oldest_ns).text);
-    err = check_type(check, time_ns, column, value);
+    if (check->unknown_tag.code != ERR_OK)
+        return err_restore(&check->unknown_tag);
+    err = check_fixed(check, column);
+    if (err == ERR_OK)
+        err = check_type(check, time_ns, column, value);
     return err != ERR_OK ? err : check_repeat(check, key, time_ns, value->name);
 }

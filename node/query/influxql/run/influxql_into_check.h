@@ -9,6 +9,10 @@
  *
  * A value is refused if
  *
+ * -  GROUP BY names a tag that its tables lack (a table without rows has none, and passes),
+ * -  it loses a tag that WHERE fixes with =, so that the same statement for another value of that
+ *    tag would overwrite it. Aggregates pass if the target has their field, but not that tag: it
+ *    then holds an earlier run, or the results of a continuous query,
  * -  an earlier value of the result has the same series, field and time,
  * -  its time lies among those that an earlier source table had for that series and field,
  * -  it does not fit the type of the target's field, or
@@ -44,9 +48,15 @@ struct influxql_into_check {
     bool merges_tables, has_aggregates;
     struct influxql_spans read;    /* The names of the fields that are read from the target. */
     struct influxql_spans written; /* By series and field. */
+    struct influxql_spans tags;    /* The target's tags, by table and name. */
+    struct err_note unknown_tag;
+    /* The first tags that WHERE fixes and the result loses. Borrowed from the statement. */
+    const char *fixed[QUERY_TAGS_MAX];
+    uint32_t fixed_count;
     /* These describe the current series. */
     char source[NAME_SIZE_MAX + 1];
-    const char *table; /* The name of its target. */
+    const char *table;    /* The name of its target. */
+    const char *lost_tag; /* One of `fixed` that its target must get, or NULL. */
     uint64_t source_hash;
     uint64_t name_hashes[INFLUXQL_COLUMNS_MAX + 1];
     uint8_t types[INFLUXQL_COLUMNS_MAX + 1]; /* The type of each column's field; 0 if it is new. */
@@ -57,8 +67,20 @@ void influxql_into_check_init(struct influxql_into_check *check, const struct in
                               const struct job_database *target);
 /** Forget the values so far, and free their memory. The result can then be checked again. */
 void influxql_into_check_clear(struct influxql_into_check *check);
+void influxql_into_check_fini(struct influxql_into_check *check);
 
-/** Check a complete plan of the statement or of a subquery, whose keys have all tags if it is raw.
+/** Make the query for the target's tags, which borrows from the check. Returns false if they are
+ * not needed. */
+bool influxql_into_check_query(const struct influxql_into_check *check, struct query *ret_query);
+/** Take its result. Errors: those of job_memory.h. */
+MUST_CHECK enum err influxql_into_check_take_tags(struct influxql_into_check *check,
+                                                  const struct columns *list);
+
+/** Whether a column is one of the names in top(field, names, count) or bottom(), among the fields
+ * of a SELECT. Those stay tags. */
+bool influxql_into_check_is_listed(const struct influxql_expr *field, const char *column);
+
+/** Check a complete plan of the statement or of a subquery, whose keys have all tags of its tables.
  * Subqueries come first. ERR_INVALID, and those of job_memory.h. */
 MUST_CHECK enum err influxql_into_check_plan(struct influxql_into_check *check,
                                              const struct influxql_keys *keys);
@@ -76,7 +98,7 @@ void influxql_into_check_series(struct influxql_into_check *check,
  * Check a value of that series, and remember it.
  *
  * head     A hash of the target's series, including the tags of top() and bottom().
- * Errors   ERR_INVALID for a repeat, ERR_TYPE_CONFLICT, ERR_TOO_OLD, and those of job_memory.h
+ * Errors   ERR_INVALID for a repeat or a tag, ERR_TYPE_CONFLICT, ERR_TOO_OLD, and those of job_memory.h
  */
 MUST_CHECK enum err influxql_into_check_value(struct influxql_into_check *check, uint64_t head,
                                               int64_t time_ns, uint32_t column,

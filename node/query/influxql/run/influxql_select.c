@@ -126,8 +126,7 @@ static enum err begin_plan(struct select *select)
     if (plan->clauses->sources->subquery != NULL)
         return influxql_subquery_new(&select->keys, &select->subquery);
     err = set_tables(select);
-    select->lists_tags =
-        influxql_keys_want_tags(&select->keys) || (plan->with->into != NULL && plan->raw);
+    select->lists_tags = plan->with->into != NULL || influxql_keys_want_tags(&select->keys);
     select->tables_left = select->lists_tags ? plan->table_count : 0;
     return err;
 }
@@ -241,7 +240,7 @@ static enum err end_plan(struct select *select)
                                     .size = wide->part_size > 0 ? wide->part_size : count};
     else
         err = influxql_columns_plan_some(&select->keys, matched, count, true);
-    if (err == ERR_OK && select->subquery == NULL && wide->keys == NULL)
+    if (err == ERR_OK && wide->keys == NULL)
         influxql_unknown_warn_of_fields(&select->keys);
     if (err == ERR_OK)
         err = take_search(select);

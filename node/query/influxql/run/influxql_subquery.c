@@ -301,6 +301,13 @@ static enum err cast_value(struct influxql_subquery *sub, struct job_field *fiel
         return err_set(ERR_INVALID,
                        "the column %.100s of a subquery is both %s and %s: cast it, or rename one",
                        field->name, field_type_name(to), field_type_name(type));
+    if (type != to && sub->with.into != NULL &&
+        points_cast(to, type, points_cast(type, to, *bits)) != *bits)
+        return err_set(
+            ERR_INVALID,
+            "a value in the column %.100s of a subquery would be rounded, because others "
+            "have the type %s: copy each source alone",
+            field->name, field_type_name(to));
     sub->widened |= field->type != 0 && field->type != to;
     field->type = to;
     *bits = points_cast(type, to, *bits);

@@ -88,9 +88,80 @@ Test(influxql_into, raw_rows_lose_a_tag_only_if_the_statement_says_so)
     expect_refusal("SELECT v INTO c FROM (SELECT v FROM t GROUP BY *)", "to each SELECT");
     expect("SELECT * INTO c1 FROM t GROUP BY *", "result,,0,4");
     expect("SELECT v INTO c2 FROM t GROUP BY id", "result,,0,4");
-    expect("SELECT v, hall INTO c3 FROM t WHERE id = 'a'", "result,,0,2");
+    expect("SELECT v, hall, id INTO c3 FROM t WHERE id =~ /^a$/", "result,,0,2");
     expect("SELECT v INTO c4 FROM (SELECT v FROM t GROUP BY *) GROUP BY *", "result,,0,4");
     expect("SELECT sum(v) INTO c5 FROM (SELECT v FROM t)", "result,,0,1");
+}
+
+Test(influxql_into, copies_for_two_values_of_a_tag_cannot_overwrite_each_other)
+{
+    static const char *const refused[] = {
+        "SELECT v INTO c FROM t WHERE id = 'a' AND hall = 'x'",
+        "SELECT v, id INTO c FROM t WHERE 'a' = id GROUP BY hall",
+        "SELECT sum(v) INTO c FROM t WHERE id = 'a' GROUP BY hall",
+        "SELECT sum(v) INTO c FROM (SELECT v FROM t WHERE id = 'a') GROUP BY *",
+        "SELECT sum(v) INTO c FROM (SELECT v FROM t GROUP BY *) WHERE id = 'a'",
+        "SELECT sum(v) INTO copy..:MEASUREMENT FROM t WHERE id = 'a'"};
+
+    for (size_t i = 0; i < sizeof refused / sizeof *refused; i++)
+        expect_refusal(refused[i], "for another of its values");
+    expect("SELECT sum(v) INTO c FROM t WHERE id = 'a' GROUP BY id", "result,,0,1");
+    expect("SELECT sum(v) INTO c FROM t WHERE id = 'b' GROUP BY id", "result,,0,1");
+    expect("SELECT sum(v) INTO copy..:MEASUREMENT FROM t GROUP BY id", "result,,0,2");
+    for (size_t i = 0; i < sizeof refused / sizeof *refused; i++)
+        expect_refusal(refused[i], "for another of its values");
+    expect("SELECT sum(sum) FROM c", ",9500");
+    expect("SELECT top(v, id, 1) INTO c1 FROM t WHERE id = 'a'", "result,,0,1");
+    expect("SELECT sum(v) INTO c2 FROM t WHERE s = 'on'", "result,,0,1");
+}
+
+Test(influxql_into, a_downsampling_can_be_repeated_over_its_target)
+{
+    query_rig_write(rig, "copy", slice_from_text("t sum=1i 0\nu,id=a sum=1i 0"));
+    expect("SELECT sum(v) INTO copy..t FROM t WHERE id = 'a'", "result,,0,1");
+    expect("SELECT sum(v) INTO copy..:MEASUREMENT FROM t WHERE id = 'a'", "result,,0,1");
+    expect("SELECT sum(sum) FROM copy..t", ",2500");
+    expect_refusal("SELECT max(v) INTO copy..t FROM t WHERE id = 'a'", "another of its values");
+    expect("SELECT last(*) INTO c FROM t GROUP BY id", "result,,0,2");
+    query_rig_write(rig, "d", slice_from_text("t,id=a,hall=x v=1i 9"));
+    expect("SELECT last(*) INTO c FROM t GROUP BY id", "result,,0,2");
+    expect("SELECT * FROM c WHERE id = 'a'", "time,id,last_s,last_v\nc,,0,a,on,1\n");
+}
+
+Test(influxql_into, a_name_that_does_not_exist_is_refused)
+{
+    expect_refusal("SELECT V, s INTO c FROM t GROUP BY *", "no field \"\"V\"\"; did you mean");
+    expect_refusal("SELECT v INTO c FROM t WHERE V > 1 GROUP BY *", "no field");
+    expect_refusal("SELECT * INTO c FROM (SELECT V, s FROM t GROUP BY *) GROUP BY *", "no field");
+    expect_refusal("SELECT V, s INTO c FROM (SELECT * FROM t GROUP BY *) GROUP BY *",
+                   "subquery has");
+    expect_refusal("SELECT * INTO c FROM Later GROUP BY *", "did you mean \"\"later");
+    expect_refusal("SELECT * INTO copy..:MEASUREMENT FROM t, gone GROUP BY *", "no table");
+    expect_refusal("SELECT sum(v) INTO c FROM (SELECT v FROM gone)", "no table");
+    expect_refusal("SELECT sum(v) INTO c FROM t GROUP BY Hall", "did you mean \"\"hall");
+    expect_refusal("SELECT v INTO c FROM t GROUP BY id, s", "no tag");
+    expect_refusal("SELECT v, Id::tag INTO c FROM t GROUP BY *", "no tag");
+    expect_refusal("SELECT sum(v) INTO c FROM (SELECT v FROM t) GROUP BY Hall", "no tag");
+    expect("SELECT v, s INTO copy..:MEASUREMENT FROM t, u GROUP BY id", "result,,0,5");
+    expect("SELECT sum(m) INTO c FROM (SELECT max(v) AS m FROM t GROUP BY id) GROUP BY hall",
+           "result,,0,1");
+    (void)run_with("DELETE FROM u WHERE time < 1d", NULL, NULL);
+    expect("SELECT sum(v) INTO c FROM u GROUP BY id", "result,,0,0");
+}
+
+Test(influxql_into, no_value_is_left_out_or_rounded_for_the_type_of_another_table)
+{
+    query_rig_write(rig, "d",
+                    slice_from_text("text,id=1 v=\"s\" 1\nreal,id=2 v=1.5 1\n"
+                                    "huge,id=3 v=9007199254740993i 1"));
+    expect_refusal("SELECT * INTO c FROM real, text GROUP BY *", "are left out");
+    expect_refusal("SELECT * INTO c FROM real, huge GROUP BY *", "may be rounded");
+    expect_refusal("SELECT * INTO c FROM (SELECT v FROM real, huge GROUP BY *) GROUP BY *",
+                   "rounded");
+    expect_refusal("SELECT v INTO c FROM (SELECT v FROM huge GROUP BY *), "
+                   "(SELECT v FROM real GROUP BY *) GROUP BY *",
+                   "would be rounded");
+    expect("SELECT v INTO c FROM real, u GROUP BY *", "result,,0,2");
 }
 
 Test(influxql_into, no_value_replaces_another_of_the_result)
