@@ -94,7 +94,16 @@ static int compare_key(const void *name, const void *key)
     return strcmp(name, ((const struct influxql_key *)key)->name);
 }
 
-/* Fail with the nearest of the keys, or of their tags. */
+/* The first key of a name, or NULL. A field comes before a tag. */
+static const struct influxql_key *find_key(const struct influxql_keys *keys, const char *name)
+{
+    const struct influxql_key *key =
+        keys->count > 0 ? bsearch(name, keys->keys, keys->count, sizeof *key, compare_key) : NULL;
+
+    return key != NULL && key > keys->keys && compare_key(name, key - 1) == 0 ? key - 1 : key;
+}
+
+/* Fail with the nearest other key, or the nearest tag. */
 static enum err describe_key(const struct influxql_keys *keys, const char *name, bool is_tag)
 {
     const struct influxql_plan *plan = keys->plan;
@@ -104,6 +113,7 @@ static enum err describe_key(const struct influxql_keys *keys, const char *name,
 
     for (uint32_t i = 0; i < keys->count; i++) {
         if ((!is_tag || keys->keys[i].type == INFLUXQL_CAST_TAG) &&
+            strcmp(keys->keys[i].name, name) != 0 &&
             nearest_name_offer(&nearest, slice_from_text(keys->keys[i].name)))
             meant = keys->keys[i].name;
     }
@@ -115,15 +125,18 @@ static enum err describe_key(const struct influxql_keys *keys, const char *name,
     return describe(subject, is_tag ? "tag" : "field", name, meant);
 }
 
-static void check_name(struct check *check, const struct influxql_expr *expr)
+static void check_name(struct check *check, const struct influxql_expr *expr, bool needs_field)
 {
     const struct influxql_keys *keys = check->keys;
     const struct influxql_job *with = keys->plan->with;
+    const struct influxql_key *key;
     enum err err;
 
     if (check->left == 0 || expr->kind != INFLUXQL_NAME || expr->cast == INFLUXQL_CAST_TAG ||
-        expr->cast >= INFLUXQL_CAST_ROW || influxql_tree_is_time(expr) ||
-        bsearch(expr->text, keys->keys, keys->count, sizeof *keys->keys, compare_key) != NULL)
+        expr->cast >= INFLUXQL_CAST_ROW || influxql_tree_is_time(expr))
+        return;
+    key = find_key(keys, expr->text);
+    if (key != NULL && (!needs_field || key->type != INFLUXQL_CAST_TAG))
         return;
     check->left--;
     err = describe_key(keys, expr->text, false);
@@ -133,11 +146,14 @@ static void check_name(struct check *check, const struct influxql_expr *expr)
         influxql_response_warn(with->response, "%s", err_detail());
 }
 
-static void check_selected(struct check *check, const struct influxql_expr *expr)
+/* The first argument of a function must be a field, unless a subquery has made a column of it. */
+static void check_selected(struct check *check, const struct influxql_expr *expr, bool needs_field)
 {
-    for (; expr != NULL; expr = expr->next) {
-        check_name(check, expr);
-        check_selected(check, expr->first);
+    bool reads_tables = check->keys->plan->clauses->sources->subquery == NULL;
+
+    for (; expr != NULL; expr = expr->next, needs_field = false) {
+        check_name(check, expr, needs_field);
+        check_selected(check, expr->first, reads_tables && expr->kind == INFLUXQL_CALL);
     }
 }
 
@@ -148,7 +164,7 @@ static void check_condition(struct check *check, const struct influxql_expr *exp
         if (influxql_tree_is_list(expr))
             check_condition(check, expr->first);
         else if (expr->kind == INFLUXQL_BINARY && expr->first->next->kind <= INFLUXQL_NUMBER)
-            check_name(check, expr->first);
+            check_name(check, expr->first, false);
     }
 }
 
@@ -165,7 +181,7 @@ void influxql_unknown_warn_of_fields(const struct influxql_keys *keys)
     if (plan->table_count == 0 || keys->count == 0 || plan->with->pin != NULL ||
         plan->with->statement->kind != INFLUXQL_SELECT)
         return;
-    check_selected(&check, plan->clauses->fields);
+    check_selected(&check, plan->clauses->fields, false);
     check_condition(&check, plan->clauses->where);
 }
 
@@ -173,10 +189,8 @@ void influxql_unknown_warn_of_fields(const struct influxql_keys *keys)
 
 static bool has_tag(const struct influxql_keys *keys, const char *name)
 {
-    const struct influxql_key *key =
-        keys->count > 0 ? bsearch(name, keys->keys, keys->count, sizeof *key, compare_key) : NULL;
+    const struct influxql_key *key = find_key(keys, name);
 
-    /* A field of the same name comes just before the tag. */
     return key != NULL && (key->type == INFLUXQL_CAST_TAG ||
                            (key + 1 < keys->keys + keys->count && compare_key(name, key + 1) == 0));
 }

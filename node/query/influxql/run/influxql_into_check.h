@@ -98,7 +98,7 @@ void influxql_into_check_series(struct influxql_into_check *check,
  * Check a value of that series, and remember it.
  *
  * head     A hash of the target's series, including the tags of top() and bottom().
- * Errors   ERR_INVALID for a repeat or a tag, ERR_TYPE_CONFLICT, ERR_TOO_OLD, and those of job_memory.h
+ * Errors   ERR_INVALID for a repeat or a tag, ERR_TYPE_CONFLICT, ERR_TOO_OLD; those of job_memory.h
  */
 MUST_CHECK enum err influxql_into_check_value(struct influxql_into_check *check, uint64_t head,
                                               int64_t time_ns, uint32_t column,

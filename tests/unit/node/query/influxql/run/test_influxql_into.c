@@ -131,6 +131,7 @@ Test(influxql_into, a_downsampling_can_be_repeated_over_its_target)
 Test(influxql_into, a_name_that_does_not_exist_is_refused)
 {
     expect_refusal("SELECT V, s INTO c FROM t GROUP BY *", "no field \"\"V\"\"; did you mean");
+    expect_refusal("SELECT sum(v), last(id) INTO c FROM t", "no field");
     expect_refusal("SELECT v INTO c FROM t WHERE V > 1 GROUP BY *", "no field");
     expect_refusal("SELECT * INTO c FROM (SELECT V, s FROM t GROUP BY *) GROUP BY *", "no field");
     expect_refusal("SELECT V, s INTO c FROM (SELECT * FROM t GROUP BY *) GROUP BY *",
