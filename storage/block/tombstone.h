@@ -28,6 +28,7 @@
 #include "storage/base/bytes.h"
 #include "storage/base/err.h"
 #include "storage/base/types.h"
+#include "storage/text/epoch.h"
 
 enum {
     TOMBSTONE_CONDITIONS_MAX = 32,
@@ -88,11 +89,19 @@ static inline bool tombstone_is_whole(const struct tombstone *tombstone)
     return tombstone_frees_types(tombstone) && tombstone->fields.size == 0;
 }
 
+/** Whether the inclusive times of a delete only have an upper bound. Programs write 0 for no lower
+ * bound, so one at or before 1970 counts as none, unless the upper one is before 1990 too. */
+static inline bool tombstone_has_only_end(int64_t first_ns, int64_t last_ns)
+{
+    return last_ns != INT64_MAX &&
+           (first_ns == INT64_MIN || (first_ns <= 1 && last_ns / 1000000000 >= EPOCH_1990_S));
+}
+
 /** Whether it only has an upper bound on time. Such a delete frees space, as retention does, so it
  * changes neither rollups nor, by default, a center. */
 static inline bool tombstone_is_pruning(const struct tombstone *tombstone)
 {
-    return tombstone->first_ns == INT64_MIN && tombstone->last_ns != INT64_MAX &&
+    return tombstone_has_only_end(tombstone->first_ns, tombstone->last_ns) &&
            tombstone->condition_count == 0 && tombstone->choice.size == 0 &&
            !tombstone_is_partial(tombstone);
 }
