@@ -4,6 +4,7 @@
 #include <stdarg.h>
 #include <stdio.h>
 
+#include "client/common/protocol/explain.h"
 #include "storage/text/quote.h"
 
 enum {
@@ -41,6 +42,17 @@ static void put_row(const struct influxql_findings *findings,
                                                    text_cell(effects[finding->effect]),
                                                    {.type = FIELD_INT, .bits = finding->rows},
                                                    text_cell(message)});
+}
+
+/* The CLI of release 0.14.0 has no hint, but quotes each policy, and writes a retention in ns. */
+bool influxql_findings_are_for_cli(const struct influxql_statement *statement)
+{
+    const char *text = statement->text.data;
+
+    return text_starts_with(text, EXPLAIN_READERS) ||
+           text_starts_with(text, "EXPLAIN DROP RETENTION POLICY \"") ||
+           (text_starts_with(text, "EXPLAIN ALTER RETENTION POLICY \"") &&
+            strcmp(text + strlen(text) - 2, "ns") == 0);
 }
 
 void influxql_findings_add(struct influxql_findings *findings,

@@ -22,7 +22,7 @@ enum influxql_effect {
     INFLUXQL_UNKNOWN, /* A shard did not respond. */
     INFLUXQL_MISSES,  /* The reader loses the rows that it has not read by then. */
     INFLUXQL_LOSES,   /* The reader loses its unread rows, and is not about to read them. */
-    INFLUXQL_REFUSES, /* The statement fails. */
+    INFLUXQL_REFUSES, /* The statement fails. Only the CLI gets this instead of an error. */
 };
 
 struct influxql_finding {
@@ -41,6 +41,10 @@ struct influxql_findings {
         char text[ERR_DETAIL_MAX];
     } worst[INFLUXQL_WARNINGS_MAX - 1]; /* By descending severity. */
 };
+
+/** Whether a statement is the EXPLAIN with which the CLI precedes a native command. The CLI reads a
+ * refusal from the findings, and its retention may be shorter than a statement's. */
+bool influxql_findings_are_for_cli(const struct influxql_statement *statement);
 
 void influxql_findings_add(struct influxql_findings *findings,
                            const struct influxql_finding *finding, const char *format, ...)

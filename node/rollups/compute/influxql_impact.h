@@ -14,7 +14,8 @@
  * Errors   A statement fails if it sets a retention that is too short for a continuous query, or if
  *          it drops rows whose rollups are still being computed. A delete that names no policy
  *          fails unless the rollups that it erases are known to have source rows. Apart from that,
- *          a shard that does not respond only becomes a finding.
+ *          a shard that does not respond only becomes a finding. EXPLAIN fails if its statement
+ *          would be refused.
  * Thread   The job's.
  */
 #ifndef NODE_ROLLUPS_COMPUTE_INFLUXQL_IMPACT_H

@@ -3,17 +3,22 @@
 #include <inttypes.h>
 #include <stdio.h>
 
+#include "node/query/influxql/plan/influxql_targets.h"
 #include "storage/base/check.h"
 #include "storage/base/clk.h"
+#include "storage/base/integers.h"
 #include "storage/text/quote.h"
 
 enum { FIGURE_OLDEST, FIGURE_NEWEST, FIGURE_COUNT, FIGURE_END };
+enum { CONDITIONS_MAX = 64 }; /* Further operands of AND do not narrow an upper bound. */
 
+/* The field that is counted in the current table. */
 static const char *field_of(const struct influxql_removed *removed)
 {
     const struct influxql_expr *field = removed->with->statement->clauses.fields;
 
-    return field != NULL ? field->text : QUERY_ROW_FIELD;
+    return field != NULL && removed->tables[removed->counted].query == NULL ? field->text
+                                                                            : QUERY_ROW_FIELD;
 }
 
 enum err influxql_removed_init(struct influxql_removed *removed, const struct influxql_job *with,
@@ -28,7 +33,8 @@ enum err influxql_removed_init(struct influxql_removed *removed, const struct in
     removed->tables = job_memory_take(memory, count, sizeof *removed->tables, "the tables");
     if (removed->tables == NULL)
         return memory->refused;
-    removed->count = count;
+    removed->count = removed->capacity = count;
+    removed->arena = (struct arena){.memory = memory, .what = "the tables"};
     return ERR_OK;
 }
 
@@ -61,7 +67,156 @@ void influxql_removed_fini(struct influxql_removed *removed)
         job_request_clear(removed->with->env, &removed->requests[i]);
     job_memory_free(&removed->with->env->memory, removed->conditions);
     job_memory_free(&removed->with->env->memory, removed->tables);
+    if (removed->arena.memory != NULL)
+        arena_fini(&removed->arena);
     memset(removed, 0, sizeof *removed);
+}
+
+/* ---- What continuous queries clear --------------------------------------------------------- */
+
+/* The first operand of the condition's AND, or else the condition, which may be NULL. */
+static const struct influxql_expr *first_condition(const struct influxql_removed *removed)
+{
+    const struct influxql_expr *rest = removed->where.rest;
+
+    return rest != NULL && influxql_tree_is_op(rest, INFLUXQL_AND) ? rest->first : rest;
+}
+
+static bool keeps_names(const struct continuous_query *query, const struct influxql_expr *expr)
+{
+    if (expr->kind == INFLUXQL_NAME)
+        return strcmp(expr->text, "_name") != 0 &&
+               continuous_query_keeps(query, slice_from_text(expr->text));
+    for (expr = expr->first; expr != NULL; expr = expr->next) {
+        if (!keeps_names(query, expr))
+            return false;
+    }
+    return true;
+}
+
+static uint64_t find_lost_conditions(const struct influxql_removed *removed,
+                                     const struct continuous_query *query,
+                                     const struct influxql_removed_table *source)
+{
+    uint64_t lost = source->lost_conditions;
+    uint32_t at = 0;
+
+    for (const struct influxql_expr *one = first_condition(removed);
+         one != NULL && at < CONDITIONS_MAX; one = one->next, at++) {
+        if (influxql_where_has_field(one, source->table) || !keeps_names(query, one))
+            lost |= UINT64_C(1) << at;
+    }
+    return lost;
+}
+
+static enum err append_cleared(struct influxql_removed *removed,
+                               const struct continuous_query *query, const char *name)
+{
+    static const struct job_field no_fields[1];
+    struct job_memory *memory = &removed->with->env->memory;
+    struct job_table *table = arena_take(&removed->arena, 1, sizeof *table);
+
+    if (table == NULL)
+        return memory->refused;
+    if (removed->count == removed->capacity) {
+        void *larger = job_memory_resize(memory, removed->tables, 2 * removed->capacity,
+                                         sizeof *removed->tables, "the tables");
+
+        if (larger == NULL)
+            return memory->refused;
+        removed->tables = larger;
+        removed->capacity *= 2;
+    }
+    *table = (struct job_table){query->stored.target.data, name, no_fields, 0};
+    removed->tables[removed->count++] = (struct influxql_removed_table){
+        .table = table, .query = query, .from_ns = INT64_MAX, .to_ns = INT64_MIN};
+    return ERR_OK;
+}
+
+/* Whether the statement's own entry for the same table has all rows that a query clears. */
+static bool is_covered(const struct influxql_removed *removed,
+                       const struct influxql_removed_table *cleared)
+{
+    const struct influxql_removed_table *own =
+        influxql_removed_find(removed, cleared->table->database, cleared->table->name);
+
+    return own != NULL && own->table != NULL && cleared->lost_conditions == 0 &&
+           removed->with->statement->clauses.fields == NULL &&
+           !influxql_where_has_field(removed->where.rest, own->table) &&
+           cleared->from_ns >= removed->where.from_ns && cleared->to_ns <= removed->where.to_ns;
+}
+
+static enum err reads_field(const struct influxql_removed *removed,
+                            const struct continuous_query *query, bool *ret_reads)
+{
+    const struct influxql_expr *field = removed->with->statement->clauses.fields;
+    struct bytes names = {0};
+    bool failed;
+
+    if (field != NULL)
+        influxql_targets_put_name(field->text, &names);
+    failed = names.failed;
+    if (!failed)
+        *ret_reads = field == NULL || continuous_query_reads_fields(query, bytes_slice(&names));
+    bytes_fini(&names);
+    return failed ? err_set(ERR_NO_MEMORY, "no memory for a name") : ERR_OK;
+}
+
+enum err influxql_removed_add_cleared(struct influxql_removed *removed,
+                                      const struct continuous_query *query)
+{
+    const struct influxql_expr *named = query->statement.clauses.into->table;
+    uint32_t first = removed->count;
+    bool reads = true;
+    enum err err = reads_field(removed, query, &reads);
+
+    CHECK(removed->counted == removed->count);
+    for (uint32_t i = 0; i < first && err == ERR_OK; i++) {
+        struct influxql_removed_table source = removed->tables[i], *cleared;
+
+        if (source.rows == 0 || (!reads && source.query == NULL) ||
+            strcmp(source.table->database, query->stored.source.data) != 0 ||
+            !continuous_query_reads(query, slice_from_text(source.table->name)))
+            continue;
+        if (named == NULL || removed->count == first)
+            err = append_cleared(removed, query, named != NULL ? named->text : source.table->name);
+        if (err != ERR_OK)
+            break;
+        cleared = &removed->tables[removed->count - 1];
+        cleared->from_ns =
+            min_i64(cleared->from_ns, windows_start(&query->windows, source.oldest_ns));
+        cleared->to_ns =
+            max_i64(cleared->to_ns, windows_start(&query->windows, source.newest_ns) + 1);
+        cleared->lost_conditions |= find_lost_conditions(removed, query, &source);
+    }
+    for (uint32_t i = first; i < removed->count; i++) {
+        if (is_covered(removed, &removed->tables[i]))
+            removed->tables[i].table = NULL;
+    }
+    return err;
+}
+
+/* Build the condition for what a query clears, of which `nodes` holds the tree. */
+static struct influxql_where where_cleared(const struct influxql_removed *removed,
+                                           const struct influxql_removed_table *cleared,
+                                           struct influxql_expr nodes[CONDITIONS_MAX + 1])
+{
+    struct influxql_where where = {.from_ns = cleared->from_ns, .to_ns = cleared->to_ns};
+    uint32_t at = 0, count = 0;
+
+    for (const struct influxql_expr *one = first_condition(removed);
+         one != NULL && at < CONDITIONS_MAX; one = one->next, at++) {
+        if ((cleared->lost_conditions >> at & 1) != 0)
+            continue;
+        nodes[++count] = *one;
+        nodes[count].next = NULL;
+        nodes[count - 1].next = &nodes[count];
+    }
+    nodes[0] = (struct influxql_expr){
+        .kind = INFLUXQL_BINARY, .op = INFLUXQL_AND, .count = count, .first = &nodes[1]};
+    if (count > 0)
+        where.rest = &nodes[count > 1 ? 0 : 1];
+    return where;
 }
 
 /* ---- Counting ------------------------------------------------------------------------------ */
@@ -71,8 +226,12 @@ static uint32_t request_count(const struct influxql_removed *removed)
     return removed->with->statement->explains ? FIGURE_END : FIGURE_OLDEST + 1;
 }
 
-static enum err request_figures(struct influxql_removed *removed, const struct job_table *table)
+static enum err request_figures(struct influxql_removed *removed)
 {
+    const struct influxql_removed_table *one = &removed->tables[removed->counted];
+    struct influxql_expr nodes[CONDITIONS_MAX + 1];
+    struct influxql_where where =
+        one->query != NULL ? where_cleared(removed, one, nodes) : removed->where;
     struct job_env *env = removed->with->env;
     struct query *query = &removed->requests[FIGURE_COUNT].query;
     enum err err;
@@ -82,8 +241,9 @@ static enum err request_figures(struct influxql_removed *removed, const struct j
     *query = (struct query){.fields = {field_of(removed)},
                             .field_count = 1,
                             .agg = QUERY_COUNT,
-                            .row_field = removed->with->statement->clauses.fields == NULL};
-    err = influxql_where_put(removed->with, &removed->where, table, query, &removed->conditions);
+                            .row_field = removed->with->statement->clauses.fields == NULL ||
+                                         one->query != NULL};
+    err = influxql_where_put(removed->with, &where, one->table, query, &removed->conditions);
     for (uint32_t i = FIGURE_OLDEST; i < FIGURE_COUNT; i++) {
         removed->requests[i].query = *query;
         removed->requests[i].query.agg = i == FIGURE_OLDEST ? QUERY_FIRST : QUERY_LAST;
@@ -136,8 +296,7 @@ enum err influxql_removed_step(struct influxql_removed *removed, enum job_next *
         removed->counted++;
     removed->awaits = removed->counted < removed->count;
     *ret_next = removed->awaits ? JOB_REQUEST : JOB_DONE;
-    return removed->awaits ? request_figures(removed, removed->tables[removed->counted].table)
-                           : ERR_OK;
+    return removed->awaits ? request_figures(removed) : ERR_OK;
 }
 
 /* ---- Showing ------------------------------------------------------------------------------- */
@@ -211,7 +370,14 @@ static void show_table(struct influxql_removed *removed, const struct influxql_r
         cells[4] =
             (struct influxql_cell){.type = INFLUXQL_CELL_TIME, .bits = (uint64_t)one->newest_ns};
     }
-    cells[5] = influxql_response_text(describe_range(&removed->where, range, sizeof range));
+    if (one != NULL && one->query != NULL) {
+        (void)snprintf(range, sizeof range,
+                       "at most: continuous query \"%s\" removes or recomputes these rows",
+                       quote(one->query->stored.name).text);
+        cells[5] = influxql_response_text(slice_from_text(range));
+    } else {
+        cells[5] = influxql_response_text(describe_range(&removed->where, range, sizeof range));
+    }
     influxql_response_row(response, cells);
 }
 

@@ -11,32 +11,44 @@
  * It has six columns and ends with a text, because the CLI of release 0.14.0 takes each six cells
  * of the response for a finding, and prints the last one.
  *
- * Memory   An entry for each table of the schema.
+ * A continuous query *clears* the windows that lose rows, and computes them again. Which of them
+ * stay empty depends on its result, so its entry is an upper bound, and its range says so: the rows
+ * of its target from the first to the last of those windows, that meet the conditions of the delete
+ * on the tags that it keeps.
+ *
+ * Memory   An entry for each table of the schema, and for each that a query clears.
  * Thread   The job's.
  */
 #ifndef NODE_ROLLUPS_COMPUTE_INFLUXQL_REMOVED_H
 #define NODE_ROLLUPS_COMPUTE_INFLUXQL_REMOVED_H
 
-#include "node/query/influxql/plan/influxql_where.h"
+#include "node/rollups/compute/continuous_query.h"
 
 struct influxql_removed_table {
     const struct job_table *table; /* Borrowed from the schema. NULL if it has not been added. */
     uint64_t rows;
     int64_t oldest_ns, newest_ns; /* They are set only if there are rows. */
+
+    /* The remaining members are private, and describe what a query clears. */
+    const struct continuous_query *query; /* Borrowed. NULL if the statement removes the rows. */
+    int64_t from_ns, to_ns;
+    uint64_t lost_conditions; /* A bit for each operand of AND that does not apply here. */
 };
 
 /** A zeroed struct is empty and valid. */
 struct influxql_removed {
     const struct influxql_job *with;
     struct influxql_where where;
-    struct influxql_removed_table *tables; /* Owned: one for each table of the schema. */
-    uint32_t count;
+    /* Owned: one for each table of the schema, and then those that queries clear. */
+    struct influxql_removed_table *tables;
+    uint32_t count, capacity;
     uint32_t counted; /* The figures of so many of them are known. */
 
     /* The remaining members are private. */
     bool awaits;
     struct job_request requests[3];
-    void *conditions; /* Owned. The requests point into it. */
+    void *conditions;   /* Owned. The requests point into it. */
+    struct arena arena; /* The tables that queries clear, which the schema may lack. */
     uint32_t shown;
     bool has_series;
 };
@@ -50,6 +62,10 @@ void influxql_removed_fini(struct influxql_removed *removed);
 
 /** Add a table before the first step, unless the schema lacks it. */
 void influxql_removed_add(struct influxql_removed *removed, const struct job_table *table);
+/** Add what a loaded query clears because of the tables so far, which must all have been counted.
+ * The query stays borrowed. Errors: those of job_memory.h. */
+MUST_CHECK enum err influxql_removed_add_cleared(struct influxql_removed *removed,
+                                                 const struct continuous_query *query);
 /** Find the entry of a table. Returns NULL if the schema lacks it. */
 struct influxql_removed_table *influxql_removed_find(const struct influxql_removed *removed,
                                                      const char *database, const char *name);

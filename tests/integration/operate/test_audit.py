@@ -158,6 +158,7 @@ def test_no_admin_can_change_it(site, name):
             "DELETE FROM events", "DROP SERIES FROM events", "DROP MEASUREMENT events", f'DROP DATABASE "{name}"',
             f'ALTER RETENTION POLICY autogen ON "{name}" DURATION 1h', f'DROP RETENTION POLICY refusals ON "{name}"',
             f'CREATE RETENTION POLICY other ON "{name}" DURATION 1h REPLICATION 1 DEFAULT',
+            "EXPLAIN DELETE FROM events", f'EXPLAIN DROP DATABASE "{name}"',
             "SELECT detail AS action INTO events FROM events GROUP BY *",
             f'CREATE CONTINUOUS QUERY q ON "{name}" BEGIN SELECT last(detail) INTO events FROM events '
             "GROUP BY time(1s) END"):

@@ -59,10 +59,12 @@ def test_explain_lists_each_policy_and_old_rollups_go_only_with_their_policy_nam
     assert removed("DROP MEASUREMENT cpu") == removed("DROP DATABASE plant", "") == both
     assert removed("DROP RETENTION POLICY long ON plant", "") == both[1:]
     assert removed("ALTER RETENTION POLICY raw ON plant DURATION 1h", "") == both[:1]
+    assert removed("DELETE FIELD v FROM cpu") == both
 
     pruning = f"DELETE FROM cpu WHERE time < {START + 300}s"
     assert removed(pruning) == [("plant/raw", "cpu", 40)]
-    do(node, "plant", pruning)
+    must(node.run("delete", "--db", "plant", "--table", "cpu", "--from", "1970-01-01T00:00:00Z",
+                  "--to", f"{START + 300}s", "--yes"))
     for statement in "DROP MEASUREMENT cpu", "DROP SERIES WHERE host = 'a'", "DELETE FROM cpu":
         assert 'erase rollups in "plant/long"' in results(node, "plant", statement)[0]["error"]
     assert (count("cpu"), count("long.cpu")) == (40, 20)

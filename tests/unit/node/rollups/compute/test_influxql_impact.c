@@ -177,8 +177,114 @@ Test(influxql_impact, alter_has_the_checks_of_create)
               "FROM t GROUP BY time(1d) END");
     expect(run("ALTER RETENTION POLICY autogen ON raw DURATION 2h"),
            "'error':'drop continuous query 'q' first: the windows are wider", true);
-    expect(run("EXPLAIN ALTER RETENTION POLICY autogen ON raw DURATION 3d"), "'refuses'", true);
-    expect(run("EXPLAIN ALTER RETENTION POLICY autogen ON raw DURATION 4d"), "'refuses'", false);
+    expect(run("EXPLAIN ALTER RETENTION POLICY autogen ON raw DURATION 3d"), "'error':'drop", true);
+    expect(run("EXPLAIN ALTER RETENTION POLICY autogen ON raw DURATION 4d"), "error", false);
+    expect(run(EXPLAIN_READERS "ALTER RETENTION POLICY autogen ON raw DURATION 1m"), "'refuses'",
+           true);
+    expect(run("EXPLAIN ALTER RETENTION POLICY \"autogen\" ON \"raw\" DURATION 60000000000ns"),
+           "'refuses'", true);
+}
+
+Test(influxql_impact, a_chain_that_begins_with_explain_removes_nothing)
+{
+    struct influxql_request request = {.text =
+                                           slice_from_text("EXPLAIN DELETE FROM u; DELETE FROM t"),
+                                       .database = {"raw", 3},
+                                       .style.form = &influxql_text_json};
+    struct bytes out = {0};
+    struct job *job;
+
+    cr_assert_eq(influxql_new(&request, &job), ERR_OK);
+    cr_assert_eq(query_rig_run(rig, job, NOW_NS, &out), ERR_INVALID);
+    bytes_fini(&out);
+    expect(run("EXPLAIN DELETE FROM u; EXPLAIN DELETE FROM t; SELECT count(v) FROM t"), ",3]]",
+           true);
+}
+
+Test(influxql_impact, explain_fails_as_its_statement_does)
+{
+    static const char *const statements[] = {
+        "ALTER RETENTION POLICY autogen ON raw DURATION 12m",
+        "ALTER RETENTION POLICY \"autogen\" ON \"raw\" DURATION 12m",
+        "ALTER RETENTION POLICY yaer ON raw DURATION 1d",
+        "ALTER RETENTION POLICY autogen ON nowhere DURATION 1d",
+        "DROP RETENTION POLICY \"a/b\" ON raw",
+        "DELETE FROM t WHERE Id != '1'",
+        "DELETE FROM t WHERE id = 1",
+        "DELETE FROM t WHERE time > -1h",
+        "DELETE FROM t WHERE time < 1767830400",
+        "DROP SERIES FROM t WHERE Id != '1'",
+        "DROP SERIES FROM t WHERE time > 0",
+        "DELETE FROM yaer.t WHERE v::field = 1"};
+
+    for (size_t i = 0; i < sizeof statements / sizeof *statements; i++) {
+        char text[128], refusal[512];
+
+        (void)snprintf(refusal, sizeof refusal, "%s", run(statements[i]));
+        (void)snprintf(text, sizeof text, "EXPLAIN %s", statements[i]);
+        cr_expect_not_null(strstr(refusal, "'error'"), "%s: %s", statements[i], refusal);
+        cr_expect_str_eq(run(text), refusal, "%s: %s", text, refusal);
+    }
+}
+
+Test(influxql_impact, explain_meets_the_limits_that_a_delete_meets_only_as_it_runs)
+{
+    struct bytes text = {0};
+    char term[300];
+
+    bytes_put_text(&text, "EXPLAIN DELETE FROM t WHERE id = '1'");
+    for (unsigned i = 0; i < 800; i++) {
+        (void)snprintf(term, sizeof term, " OR id = '%0250u'", i);
+        bytes_put_text(&text, term);
+    }
+    bytes_put_u8(&text, 0);
+    expect(run((const char *)text.data), "'error':'the conditions exceed", true);
+    expect(run((const char *)text.data + strlen("EXPLAIN ")), "'error':'the conditions exceed",
+           true);
+    bytes_fini(&text);
+}
+
+Test(influxql_impact, a_lower_bound_at_1970_does_not_turn_pruning_into_a_delete_of_rollups)
+{
+    (void)run("CREATE CONTINUOUS QUERY q ON raw BEGIN SELECT sum(v) INTO sums FROM t "
+              "GROUP BY time(1m) END");
+    run_round("raw");
+    query_rig_write(rig, "raw", slice_from_text("t,id=1 v=1i -1"));
+    run_round("raw");
+    expect(run("EXPLAIN DELETE FROM t WHERE time >= '1970-01-01T00:00:01Z' AND time < now() - 30d"),
+           "'sums',1,", true);
+    expect(run("EXPLAIN DELETE WHERE time >= '1970-01-01' AND time < now() - 30d"), "sums", false);
+    expect(run("DELETE WHERE time > 0 AND time < now() - 30d"), "are kept", true);
+    run_round("raw");
+    expect(run("SELECT count(v) FROM t"), ",2]", true);
+    expect(run("SELECT sum(sum) FROM sums"), ",4]", true);
+}
+
+Test(influxql_impact, explain_bounds_the_rollups_that_continuous_queries_clear)
+{
+    const char *response;
+
+    (void)run("CREATE CONTINUOUS QUERY b ON long BEGIN SELECT sum(sum) INTO long..h FROM long..t "
+              "GROUP BY time(1h) END; CREATE CONTINUOUS QUERY a ON raw BEGIN SELECT sum(v) INTO "
+              "long..:MEASUREMENT FROM /^[tu]$/ GROUP BY time(1m), * END");
+    run_round("raw");
+    run_round("long");
+    response = run("EXPLAIN DELETE FIELD v FROM t");
+    expect(response,
+           "['long/autogen','t',3,'1970-01-01T00:00:00Z','2027-01-15T08:00:00Z','at most: "
+           "continuous query 'a'",
+           true);
+    expect(response, "['long/autogen','h',2,", true);
+    expect(response, "'u'", false);
+    expect(run("EXPLAIN DELETE FIELD w FROM t"), "at most", false);
+    response = run("EXPLAIN DELETE FROM t WHERE w::field = 1 AND id = '1'");
+    expect(response, "['long/autogen','t',1,", true);
+    expect(response, "['long/autogen','h',1,", true);
+    expect(run("EXPLAIN DELETE FROM t WHERE w::field = 1 OR id = '2'"), "['long/autogen','t',2,",
+           true);
+    expect(run("EXPLAIN DELETE FROM t WHERE id = '2' AND time > '1970-01-01T00:00:01Z'"),
+           "['long/autogen','t',1,", true);
+    expect(run("EXPLAIN DELETE LOCAL FROM t WHERE id = '2'"), "at most", false);
 }
 
 Test(influxql_impact, explain_lists_the_removed_rows_and_the_range_that_it_understood)
@@ -259,11 +365,12 @@ Test(influxql_impact, a_delete_of_all_tables_does_not_erase_rollups_whose_rows_a
     (void)run("CREATE CONTINUOUS QUERY q ON raw BEGIN SELECT sum(v) INTO sums FROM t "
               "GROUP BY time(1m), * END");
     run_round("raw");
-    expect(run("EXPLAIN DELETE FROM t, sums WHERE id = '1'"), "'refuses'", false);
+    expect(run("EXPLAIN DELETE FROM t, sums WHERE id = '1'"), "error", false);
+    expect(run("EXPLAIN DELETE FROM t, sums WHERE id = '1'"), "at most", false);
     expect(run("EXPLAIN DELETE FROM t, sums WHERE id = '1'"), "except those", false);
     expect(run("EXPLAIN DELETE FROM t WHERE id = '1'"), "except those", true);
     (void)run("DELETE FROM t WHERE time < 1d");
-    expect(run("EXPLAIN DELETE FROM t, sums WHERE id = '1'"), "'refuses'", true);
+    expect(run("EXPLAIN DELETE FROM t, sums WHERE id = '1'"), "'error':'this would also", true);
     expect(run("DELETE FROM t, sums WHERE id = '1'"),
            "'error':'this would also erase rollups in 'raw/autogen' from 1970-01-01T00:00:00Z",
            true);
