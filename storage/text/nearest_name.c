@@ -67,3 +67,12 @@ bool nearest_name_offer(struct nearest_name *nearest, struct slice name)
     nearest->distance = distance;
     return true;
 }
+
+bool nearest_name_is_slip(struct slice typed, struct slice known)
+{
+    enum { SIZE_MIN = 4 };
+    size_t edits = typed.size >= SIZE_MIN &&
+                   (typed.data[typed.size - 1] < '0' || typed.data[typed.size - 1] > '9');
+
+    return nearest_name_distance(typed, known, edits) <= edits;
+}

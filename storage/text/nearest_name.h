@@ -33,6 +33,10 @@ static inline struct nearest_name nearest_name_of(struct slice typed)
 /** Whether a name is near, and nearer than all that were offered before. */
 bool nearest_name_offer(struct nearest_name *nearest, struct slice name);
 
+/** Whether two names differ at most in their case and in one letter. Short names that differ in a
+ * letter, and numbered ones such as zone1 and zone2, are just different. */
+bool nearest_name_is_slip(struct slice typed, struct slice known);
+
 /** The edit distance, ignoring case: how many bytes must be inserted, deleted, replaced or swapped
  * with the next. If that exceeds `most`, the result is only known to exceed it too. */
 size_t nearest_name_distance(struct slice a, struct slice b, size_t most);

@@ -3,6 +3,7 @@
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
+#include <strings.h>
 
 #include "client/cli/common/cli_select.h"
 #include "client/cli/data/cli_data.h"
@@ -149,6 +150,10 @@ static bool add_condition(struct cli_delete_fields *fields, const char *conditio
 /* Add the condition of one --if option. Returns an exit code, and prints what is wrong. */
 static int cli_delete_fields_add(struct cli_delete_fields *fields, const char *condition)
 {
+    struct slice name = trimmed(condition, strcspn(condition, "!<=>"));
+
+    if (name.size == 4 && strncasecmp(name.data, "time", 4) == 0)
+        return cli_usage("delete", "--if %s: time is not a field; use --from and --to", condition);
     if (!add_condition(fields, condition))
         return cli_usage("delete",
                          "--if %s: expected one comparison, such as v>1000, v<=-0.5, ok=false or "
@@ -263,6 +268,7 @@ static int check(struct cli_select *rows, const struct cli_delete_fields *fields
 {
     bool narrows =
         rows->has_from || rows->has_to || rows->conditions.count > 0 || fields->filter.size > 0;
+    int code;
 
     if (!rows->table)
         return cli_usage("delete", "--table is required");
@@ -281,7 +287,19 @@ static int check(struct cli_select *rows, const struct cli_delete_fields *fields
     /* To the library, 0 to 0 would mean all rows. */
     if (rows->has_from && rows->has_to && rows->from_ns >= rows->to_ns)
         return cli_error("delete", CLI_FAILED, "--from must be before --to");
-    return cli_select_conditions(rows, false);
+    if (rows->has_to && !rows->has_from && rows->to[0] == '-' &&
+        strcmp(rows->to + 1 + strspn(rows->to + 1, DIGITS), "m") == 0)
+        return cli_usage("delete",
+                         "--to %s would keep only the last minutes: write %sin for that, or "
+                         "give months in days",
+                         rows->to, rows->to);
+    code = cli_select_conditions(rows, false);
+    for (size_t i = 0; code == CLI_OK && i < rows->conditions.count; i++) {
+        if (strchr(rows->where[i].op, '~') != NULL)
+            code =
+                cli_usage("delete", "--where takes no regular expression: use DELETE in InfluxQL");
+    }
+    return code;
 }
 
 static void tell(struct millrace *m, const struct cli_select *rows,

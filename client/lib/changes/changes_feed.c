@@ -310,9 +310,10 @@ static enum err check_site(struct millrace_feed *feed)
     return err;
 }
 
-/* Have the node check the names in the conditions. A feed that already exists must not stop because
- * the series that it excludes have gone, or are yet to come. It therefore selects missing tags in
- * place of its negations, which the node refuses only for a field or a misspelled name. */
+/* Have the node check the names in the conditions. Only a new feed of the stored rows needs its
+ * negated tags to exist. Another must not stop because the series that it excludes have gone, or
+ * are yet to come. It therefore selects missing tags in place of its negations, which the node
+ * refuses only for a field, or a name in the wrong case. */
 static enum err check_names(const struct millrace_feed *feed, bool is_new)
 {
     static const char *const ops[] = {"=", "!=", "=~", "!~"};
@@ -373,7 +374,7 @@ static enum err find_position(struct millrace_feed *feed, bool from_now)
         is_new &= feed->shards[i].version == 0;
     }
     if (err == ERR_OK)
-        err = check_names(feed, is_new);
+        err = check_names(feed, is_new && !from_now);
     for (uint32_t i = 0; i < feed->shard_count && err == ERR_OK && is_new && from_now; i++)
         err = skip_stored(feed, i);
     return err == ERR_OK && is_named ? save(feed) : err;

@@ -119,14 +119,18 @@ static uint64_t mix_text(uint64_t hash, const char *text)
 /* Of the times, only their likely units matter. */
 static uint64_t hash_selection(const struct influxql_slips_request *request)
 {
-    uint64_t hash = mix_text(mix_text(request->removes, request->database), request->table);
+    uint64_t hash = mix_text(mix_text(request->removes + 2U * request->is_probe +
+                                          4U * influxql_slips_doubts_start(request),
+                                      request->database),
+                             request->table);
 
     for (uint32_t i = 0; i < request->where_count; i++) {
         const struct query_match *match = &request->where[i];
 
         hash = mix(mix_text(hash, match->name), match->op);
-        hash = query_op_has_pattern(match->op) ? mix_text(hash, match->value)
-                                               : mix(hash, match->value[0] == '\0');
+        hash = request->removes || query_op_has_pattern(match->op)
+                   ? mix_text(hash, match->value)
+                   : mix(hash, match->value[0] == '\0');
     }
     return mix(mix(hash, (uint64_t)epoch_likely_unit(request->from_ns)),
                (uint64_t)epoch_likely_unit(request->to_ns));
@@ -200,9 +204,18 @@ bool native_slips_hold_query(struct native_conn *conn, const struct frame_header
                              native_audit_handler handler)
 {
     struct influxql_slips_request request = {
-        query->database, query->table, query->where, query->where_count,
-        query->from_ns,  query->to_ns, false};
+        .database = query->database,
+        .table = query->table,
+        .where = query->where,
+        .where_count = query->where_count,
+        .from_ns = query->from_ns,
+        .to_ns = query->to_ns,
+        .is_probe =
+            query->limit == 1 && (query->about == QUERY_SERIES || query->about == QUERY_TABLES)};
 
+    /* Programs of 0.14 cannot mark their own lookups as verbatim. */
+    if (slice_starts_with(slice_from_text(conn->release), "0.14."))
+        return false;
     if (query->page.on || query->agg == QUERY_DIGEST || query->about == QUERY_DATABASES ||
         slice_equal(query->filter, verbatim_filter()))
         return false;

@@ -34,7 +34,7 @@ CASES = [
         'DROP MEASUREMENT "°C"; SHOW FIELD KEYS FROM "°C"; SHOW SERIES FROM "°C"; SELECT count(*) FROM "°C"',
         "DROP MEASUREMENT nothing; DELETE FROM nothing; DROP SERIES FROM /nothing/",
         "DROP SERIES FROM w WHERE time < 2s",
-        "DELETE", "DROP SERIES", "DROP MEASUREMENT", "DROP MEASUREMENT w, s", "DELETE FROM autogen.w",
+        "DELETE", "DROP SERIES", "DROP MEASUREMENT", "DROP MEASUREMENT w, s",
         "DELETE FROM w LIMIT 1", "DELETE FROM w WHERE time != 1s", left("w")]),
     Case(f"DELETE FROM w WHERE h = $h; {left('w')}", url="params=%7B%22h%22:%22ab%22%7D"),
     Case("DELETE FROM w", url="db=nothing"),
@@ -45,6 +45,7 @@ CASES = [
     Case("DELETE FROM w WHERE time < 1s OR time > 2s", "refused; InfluxDB intersects the ranges"),
     Case('DELETE FROM w WHERE h != "a"', "refused: InfluxDB compares two tags, and deletes what was to stay"),
     Case("DELETE FROM net WHERE time < now(); SHOW SERIES FROM net"),
+    Case("DELETE FROM autogen.w WHERE h = 'b'", "an extension: InfluxDB refuses a policy"),
     Case("DELETE FROM t0 WHERE H != 'b'", "refused: InfluxDB takes the name for a missing tag, and deletes all"),
     Case("DELETE FROM t1 WHERE time > 1767830400", "refused: InfluxDB reads the seconds as nanoseconds"),
 ]

@@ -55,7 +55,7 @@ def test_a_retry_completes_a_delete_that_failed_after_freeing_the_type(site, nod
 
 def test_ambiguous_conditions_delete_nothing(nodes):
     write(nodes[0].http, "c", ['m,h=x v=1,s="ok" 1', "n,h=x v=1 1"])
-    for q, error in [("DELETE FROM m, n WHERE s != 'ok'", 'table "n" in "c" has no tag "s"'),
+    for q, error in [("DELETE FROM m, n WHERE s != 'ok'", 'not a field of table "n"'),
                      ("DELETE FROM m, n WHERE s = 'ok'", 'not a field of table "n"'),
                      ('DELETE FROM m WHERE s != "ok"', "single quotes"),
                      ('DELETE FROM m WHERE v > 0 AND h != "x"', "single quotes"),

@@ -142,6 +142,11 @@ def test_each_command_reports_the_refusal_once(site):
         if command[0] != "tail":
             done = site.run(*command, "--db", "cli", "--table", "pump", "--from", "1970-01-21")
             assert done.returncode == 1 and "only rows after 1990" in done.stderr
+    for *options, code, reason in [("--where", "site!='north'", 1, 'did you mean "north"'), ("--to", "-6m", 2, "-6min"),
+                                   ("--if", "Time>0", 2, "--from"), ("--where", "site!~n", 2, "regular expression")]:
+        done = site.run("delete", "--db", "cli", "--table", "pump", *options)
+        assert done.returncode == code and reason in done.stderr, done.stderr
+    must(site.run("delete", "--db", "cli", "--table", "other", "--to", "-6min"))
     assert len(left(site, "cli", "pump")) == len(ROWS)
     for _ in range(2):
         must(site.run("delete", "--db", "cli", "--table", "pump", "--where", "line!=c"))
@@ -155,6 +160,8 @@ def test_a_read_of_all_tables_needs_the_tag_in_only_one(site):
         lines = must(site.run(*command, "--db", "all", "--where", "site!=north")).splitlines()
         assert len(lines) == len(ROWS) // 2 + 1
         assert "has no tag" in site.run(*command, "--db", "all", "--where", "device!=a").stderr
+        for where in ("state=ok", "Site=north"):
+            assert site.run(*command, "--db", "all", "--where", where).returncode == 1
 
 
 def test_a_feed_may_begin_before_its_table_and_outlive_its_tag(site):
@@ -166,6 +173,7 @@ def test_a_feed_may_begin_before_its_table_and_outlive_its_tag(site):
     must(tail("right", "env!=test"))
     must(tail("wrong", "State!=ok"))
     fill(site, "feed", "pump")
+    must(tail("later", "size!=x"))
     assert {json.loads(line)["fields"]["n"] for line in must(tail("right", "env!=test")).splitlines()} == set(
         range(len(ROWS)))
     done = tail("wrong", "State!=ok")

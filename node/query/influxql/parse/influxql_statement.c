@@ -425,25 +425,6 @@ static void read_show(struct influxql_parser *parser, struct influxql_statement 
 
 /* ---- DELETE and DROP ----------------------------------------------------------------------- */
 
-static bool has_field_cast(const struct influxql_expr *expr)
-{
-    for (; expr != NULL; expr = expr->next)
-        if (expr->cast == INFLUXQL_CAST_FIELD || has_field_cast(expr->first))
-            return true;
-    return false;
-}
-
-/* As in InfluxDB, a delete by tags and time cannot name a database or policy. EXPLAIN may,
- * since it also stands for millrace delete. */
-static void check_unqualified(struct influxql_parser *parser, const struct influxql_source *one)
-{
-    for (; one != NULL; one = one->next) {
-        if (one->database[0] != '\0' || one->policy[0] != '\0')
-            influxql_parse_fail(parser, "%s not supported at line 1, char 1",
-                                one->policy[0] != '\0' ? "retention policy" : "database");
-    }
-}
-
 static void read_delete(struct influxql_parser *parser, struct influxql_statement *statement)
 {
     struct influxql_clauses *clauses = &statement->clauses;
@@ -457,9 +438,6 @@ static void read_delete(struct influxql_parser *parser, struct influxql_statemen
     if (token_take(parser->token, "FROM"))
         clauses->sources = read_sources(parser, false);
     read_where(parser, clauses);
-    if (!parser->failed && !statement->explains && clauses->fields == NULL &&
-        !has_field_cast(clauses->where))
-        check_unqualified(parser, clauses->sources);
     if (clauses->sources == NULL && clauses->where == NULL)
         influxql_parse_expected(parser, "FROM, WHERE");
 }

@@ -133,16 +133,18 @@ static unsigned units_of(const struct influxql_expr *expr)
         return units_of(expr->first) | units_of(expr->first->next);
     if (expr->kind != INFLUXQL_DURATION)
         return expr->kind <= INFLUXQL_NUMBER ? 0 : HAS_MOMENT;
-    if (expr->text[0] == '\0' || strcmp(expr->text, "ns") == 0)
+    if (expr->text[0] == '\0') /* A parameter, such as a timedelta of Python. */
+        return HAS_MINUTES;
+    if (strcmp(expr->text, "ns") == 0)
         return HAS_NS;
     return expr->text[1] == '\0' && strchr("mhdw", expr->text[0]) ? HAS_MINUTES : HAS_SECONDS;
 }
 
-bool influxql_time_is_length(const struct influxql_expr *expr, bool any_unit)
+bool influxql_time_is_length(const struct influxql_expr *expr, bool any_unit, bool is_negative)
 {
-    unsigned units = units_of(expr);
+    unsigned units = units_of(expr), explicit = any_unit && is_negative ? 0 : HAS_NS;
 
-    return (units & (HAS_MOMENT | HAS_NS)) == 0 && (any_unit || (units & HAS_MINUTES) != 0);
+    return (units & (HAS_MOMENT | explicit)) == 0 && (any_unit || (units & HAS_MINUTES) != 0);
 }
 
 /* The suffix of a likely unit. */
@@ -225,6 +227,12 @@ static enum err check_term(const struct influxql_expr *term, const struct influx
         (epoch_likely_unit(ns) != 0 || ns >= MODERN_NS ||
          (term == sum->first && term->kind == INFLUXQL_BINARY)))
         return check_bare(term, ns);
+    if (ns >= NS_PER_S) /* No larger unit would fit. */
+        return err_set(
+            ERR_INVALID, "%s has no unit in time %s: for nanoseconds, write %s",
+            influxql_tree_show(term).text, influxql_tree_show(sum).text,
+            influxql_tree_show(&(struct influxql_expr){.kind = INFLUXQL_DURATION, .integer = ns})
+                .text);
     return err_set(ERR_INVALID,
                    "%s has no unit in time %s, and is read as nanoseconds: write %" PRId64
                    "s, %" PRId64 "m, %" PRId64 "h, %" PRId64 "d or %" PRId64 "ns",

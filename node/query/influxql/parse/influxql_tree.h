@@ -173,9 +173,9 @@ MUST_CHECK enum err influxql_time_of(const struct influxql_expr *expr, int64_t n
 /** Refuse a valid bound that is plainly in another unit, such as 1767830400, 2026-01-08 or
  * now() - 30. `at_ns` is its value. ERR_INVALID. */
 MUST_CHECK enum err influxql_time_check(const struct influxql_expr *expr, int64_t at_ns);
-/** Whether a bound has neither a date, nor now(), nor the unit ns, so that it may have been meant
- * as a length of time. Unless `any_unit` is set, it must be in minutes or a larger unit. */
-bool influxql_time_is_length(const struct influxql_expr *expr, bool any_unit);
+/** Whether a bound has neither a date nor now(), and may have been meant as a length of time. It
+ * must be in minutes or a larger unit. With `any_unit`, only a positive number of ns is exempt. */
+bool influxql_time_is_length(const struct influxql_expr *expr, bool any_unit, bool is_negative);
 
 /** An expression as InfluxDB prints it in errors, truncated to fit. */
 struct influxql_shown {

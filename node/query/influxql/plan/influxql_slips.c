@@ -1,12 +1,13 @@
 #include "node/query/influxql/plan/influxql_slips.h"
 
-#include <ctype.h>
 #include <inttypes.h>
 #include <stdatomic.h>
 #include <stdio.h>
 #include <stdlib.h>
 
 #include "node/query/influxql/plan/influxql_from.h"
+#include "node/query/influxql/plan/influxql_spared.h"
+#include "node/query/influxql/plan/influxql_terms.h"
 #include "node/query/influxql/plan/influxql_where.h"
 #include "storage/base/check.h"
 #include "storage/base/clk.h"
@@ -22,7 +23,6 @@
 /* The different names that are checked in a read. A delete checks all that can widen it. */
 enum { DOUBTS_MAX = 32 };
 enum { SEEN_SLOTS = 1024, SEEN_PERIOD_S = 10 };
-enum { SLIP_SIZE_MIN = 4 }; /* Shorter names that differ in one letter are just different. */
 
 enum doubt_kind {
     AS_TAG,     /* It must be a tag, and is refused if it is a field instead. */
@@ -30,13 +30,14 @@ enum doubt_kind {
     AS_NEGATED, /* It is refused if no table has it. */
     AS_STRING,  /* Likewise. It stands where a string usually does, as in id != "1". */
     AS_NUMBER,  /* It is compared with a number, and is refused if it is a tag. */
+    AS_QUOTED,  /* It is a string, as in 'state' != 'ok', and is refused if it is a name. */
 };
 
 /* The known name that a name was probably meant to be. */
 struct meant {
     struct quote name; /* Empty if there is none. */
     bool is_field;
-    bool is_slip; /* It differs at most in its case and in one letter. */
+    bool is_slip; /* It differs at most in its case and, without ::tag, in one letter. */
 };
 
 struct doubt {
@@ -59,7 +60,8 @@ enum waits { FOR_NOTHING, FOR_TAGS, FOR_SERIES, FOR_MODERN, FOR_EARLY };
 struct slips {
     struct job job;
     const struct influxql_expr *removal; /* The condition of a delete that may widen, or NULL. */
-    bool removes, takes_fields, is_request, lists_values;
+    bool removes, takes_fields, is_request, is_probe, lists_values;
+    struct influxql_spared spared;
     struct doubt doubts[DOUBTS_MAX];
     uint32_t doubt_count;
     struct part *parts; /* Owned. Each is followed by those of its subqueries. */
@@ -78,44 +80,7 @@ struct slips {
 
 /* ---- Comparisons ----------------------------------------------------------------------------- */
 
-static bool is_negation(const struct influxql_expr *comparison)
-{
-    return comparison->op == INFLUXQL_NOT_EQUAL || comparison->op == INFLUXQL_NOT_MATCHES;
-}
-
-static bool is_equality(const struct influxql_expr *expr)
-{
-    return influxql_tree_is_op(expr, INFLUXQL_EQUAL) ||
-           influxql_tree_is_op(expr, INFLUXQL_NOT_EQUAL);
-}
-
-static bool may_be_tag(const struct influxql_expr *expr)
-{
-    return expr->kind == INFLUXQL_NAME && expr->text[0] != '\0' && !influxql_tree_is_time(expr) &&
-           (expr->cast == INFLUXQL_CAST_NONE || expr->cast == INFLUXQL_CAST_TAG);
-}
-
-static bool is_table_name(const struct influxql_expr *name)
-{
-    return name->cast == INFLUXQL_CAST_NONE && strcmp(name->text, "_name") == 0;
-}
-
-/* The name that an expression compares with a string or a pattern, or NULL. */
-static const struct influxql_expr *compared_name(const struct influxql_expr *expr)
-{
-    const struct influxql_expr *left = expr->first;
-
-    if (influxql_tree_is_op(expr, INFLUXQL_MATCHES) ||
-        influxql_tree_is_op(expr, INFLUXQL_NOT_MATCHES))
-        return may_be_tag(left) ? left : NULL;
-    if (!is_equality(expr))
-        return NULL;
-    if (left->kind == INFLUXQL_TEXT)
-        return may_be_tag(left->next) ? left->next : NULL;
-    return may_be_tag(left) && left->next->kind == INFLUXQL_TEXT ? left : NULL;
-}
-
-/* Whether such a comparison holds if its name has this value. */
+/* Whether a comparison with a string or a pattern holds if its name has this value. */
 static enum err holds(const struct slips *slips, const struct influxql_expr *comparison,
                       const char *value, bool *ret_holds)
 {
@@ -134,14 +99,8 @@ static enum err holds(const struct slips *slips, const struct influxql_expr *com
             err = pattern_test(pattern, slice_from_text(value), &fits);
         pattern_free(pattern);
     }
-    *ret_holds = fits != is_negation(comparison);
+    *ret_holds = fits != influxql_terms_is_negation(comparison);
     return err;
-}
-
-/* Grafana writes "All" in these ways. They select the same rows however the name is spelled. */
-static bool matches_all(const char *pattern)
-{
-    return strcmp(pattern, ".*") == 0 || strcmp(pattern, "^.*$") == 0;
 }
 
 /* ---- Finding the doubts ---------------------------------------------------------------------- */
@@ -179,8 +138,8 @@ static void add_doubt(struct slips *slips, struct doubt doubt)
 {
     const struct influxql_expr *name = doubt.name;
 
-    if (slips->doubt_count == DOUBTS_MAX || is_table_name(name) || is_computed(slips, &doubt) ||
-        (slips->lists_values && influxql_where_has_value(name)))
+    if (slips->doubt_count == DOUBTS_MAX || influxql_terms_is_table_name(name) ||
+        is_computed(slips, &doubt) || (slips->lists_values && influxql_where_has_value(name)))
         return;
     for (uint32_t i = 0; i < slips->doubt_count; i++) {
         const struct doubt *known = &slips->doubts[i];
@@ -198,34 +157,37 @@ static void doubt_two_names(struct slips *slips, struct doubt doubt)
     const struct influxql_expr *left = doubt.comparison->first, *right = left->next;
 
     if (slips->removes || left->kind != INFLUXQL_NAME || influxql_tree_is_time(left) ||
-        !may_be_tag(right) || right->cast != INFLUXQL_CAST_NONE)
+        !influxql_terms_may_be_tag(right) || right->cast != INFLUXQL_CAST_NONE)
         return;
     doubt.name = right;
     doubt.kind = AS_STRING;
     add_doubt(slips, doubt);
     doubt.name = left;
     doubt.kind = AS_NEGATED;
-    if (is_negation(doubt.comparison) && left->cast == INFLUXQL_CAST_NONE)
+    if (influxql_terms_is_negation(doubt.comparison) && left->cast == INFLUXQL_CAST_NONE)
         add_doubt(slips, doubt);
 }
 
-/* A tag is never equal or unequal to a number. A delete refuses such a comparison by itself. */
-static void doubt_number(struct slips *slips, struct doubt doubt)
+/* Doubt a comparison whose result is the same for all rows. A delete refuses those by itself, but
+ * knows no name to suggest. */
+static void doubt_constant(struct slips *slips, struct doubt doubt)
 {
     const struct influxql_expr *left = doubt.comparison->first;
 
-    if (slips->removes || !may_be_tag(left) || left->next->kind > INFLUXQL_NUMBER)
-        return;
     doubt.name = left;
-    doubt.kind = AS_NUMBER;
-    add_doubt(slips, doubt);
+    doubt.kind = left->kind == INFLUXQL_TEXT ? AS_QUOTED : AS_NUMBER;
+    if (doubt.kind == AS_QUOTED
+            ? left->next->kind != INFLUXQL_NAME && left->text[0] != '\0'
+            : influxql_terms_may_be_tag(left) && left->next->kind <= INFLUXQL_NUMBER)
+        add_doubt(slips, doubt);
 }
 
 /* Add the doubts about the condition of the first of some parts. */
 static enum err find_doubts(struct slips *slips, const struct influxql_expr *expr, uint32_t first,
                             uint32_t end, bool *widens)
 {
-    struct doubt doubt = {expr, compared_name(expr), AS_TAG, .first = first, .end = end};
+    struct doubt doubt = {expr, influxql_terms_compared_name(expr), AS_TAG, .first = first,
+                          .end = end};
     bool holds_if_missing = false;
     enum err err = ERR_OK;
 
@@ -235,20 +197,27 @@ static enum err find_doubts(struct slips *slips, const struct influxql_expr *exp
         return err;
     }
     if (doubt.name == NULL) {
-        if (is_equality(expr))
+        if (influxql_terms_is_equality(expr))
             doubt_two_names(slips, doubt);
         if (expr->kind == INFLUXQL_BINARY && expr->op >= INFLUXQL_EQUAL)
-            doubt_number(slips, doubt);
+            doubt_constant(slips, doubt);
         return ERR_OK;
     }
-    if (slips->removes || expr->op != INFLUXQL_MATCHES || !matches_all(doubt.name->next->text))
+    if (slips->removes || expr->op != INFLUXQL_MATCHES ||
+        !influxql_terms_matches_all(doubt.name->next->text))
         err = holds(slips, expr, "", &holds_if_missing);
-    *widens |= holds_if_missing && !is_table_name(doubt.name);
+    *widens |= holds_if_missing && !influxql_terms_is_table_name(doubt.name);
+    if (slips->removes && expr->op == INFLUXQL_NOT_EQUAL &&
+        !influxql_terms_is_table_name(doubt.name))
+        influxql_spared_add(&slips->spared, doubt.name->text,
+                            (doubt.name == expr->first ? doubt.name->next : expr->first)->text);
+    if (slips->is_probe)
+        doubt.kind = AS_MISSING;
     if (holds_if_missing && !slips->removes)
-        doubt.kind =
-            is_negation(expr) && (slips->is_request || doubt.name->cast == INFLUXQL_CAST_NONE)
-                ? AS_NEGATED
-                : AS_MISSING;
+        doubt.kind = influxql_terms_is_negation(expr) &&
+                             (slips->is_request || doubt.name->cast == INFLUXQL_CAST_NONE)
+                         ? AS_NEGATED
+                         : AS_MISSING;
     if (doubt.kind != AS_TAG || !slips->takes_fields || doubt.name->cast == INFLUXQL_CAST_TAG)
         add_doubt(slips, doubt);
     return err;
@@ -276,7 +245,8 @@ static bool settle_by_fields(struct slips *slips)
         struct doubt *doubt = &slips->doubts[i];
 
         doubt->is_settled = is_field_somewhere(slips, doubt)
-                                ? slips->takes_fields && doubt->name->cast == INFLUXQL_CAST_NONE
+                                ? slips->takes_fields && doubt->name->cast == INFLUXQL_CAST_NONE &&
+                                      doubt->kind != AS_QUOTED
                                 : doubt->kind == AS_TAG;
         is_open |= !doubt->is_settled;
     }
@@ -312,17 +282,9 @@ static bool has_tag(const struct slips *slips, const char *name)
     return false;
 }
 
-/* Names such as zone1 and zone2 are numbered, not misspelled. */
-static bool is_slip(struct slice typed, struct slice known)
+static struct meant find_meant(const struct slips *slips, const struct influxql_expr *expr)
 {
-    size_t edits =
-        typed.size >= SLIP_SIZE_MIN && !isdigit((unsigned char)typed.data[typed.size - 1]);
-
-    return nearest_name_distance(typed, known, edits) <= edits;
-}
-
-static struct meant find_meant(const struct slips *slips, const char *name)
-{
+    const char *name = expr->text;
     const struct job_table *table = current_table(slips);
     struct nearest_name nearest = nearest_name_of(slice_from_text(name));
     uint32_t tags = tag_count(slips);
@@ -335,7 +297,10 @@ static struct meant find_meant(const struct slips *slips, const char *name)
             i < tags ? tag_at(slips, i) : slice_from_text(table->fields[i - tags].name);
 
         if (nearest_name_offer(&nearest, known))
-            meant = (struct meant){quote(known), i >= tags, is_slip(nearest.typed, known)};
+            meant = (struct meant){quote(known), i >= tags,
+                                   expr->cast == INFLUXQL_CAST_TAG
+                                       ? nearest_name_distance(nearest.typed, known, 0) == 0
+                                       : nearest_name_is_slip(nearest.typed, known)};
     }
     return meant;
 }
@@ -373,22 +338,21 @@ static bool was_seen(const struct slips *slips, const struct doubt *doubt)
 
 /* ---- Refusals -------------------------------------------------------------------------------- */
 
-static enum err refuse_field(const struct slips *slips, const struct doubt *doubt)
+/* The cast ::tag is left out, since the CLI and the libraries add it. */
+static struct influxql_shown show(const struct doubt *doubt)
 {
-    return err_set(ERR_INVALID, "\"%s\" is a field of table \"%s\", but %s needs a tag: %s",
-                   quote(slice_from_text(doubt->name->text)).text,
-                   quote(slice_from_text(doubt->table->name)).text,
-                   influxql_tree_show(doubt->comparison).text,
-                   slips->removes        ? "use millrace delete --if, or DELETE FROM without ::tag"
-                   : slips->takes_fields ? "leave out ::tag"
-                                         : "filter by fields with SELECT ... WHERE");
+    struct influxql_expr comparison = *doubt->comparison, left = *comparison.first;
+
+    left.cast = left.cast == INFLUXQL_CAST_TAG ? INFLUXQL_CAST_NONE : left.cast;
+    comparison.first = &left;
+    return influxql_tree_show(&comparison);
 }
 
 static const char *advice_for(const struct slips *slips)
 {
     if (slips->removes)
-        return ". Check the name, or name only the tables and policies that have it. An earlier "
-               "delete may have removed its last series";
+        return ". Check the name, or name only the tables that have it. If its series may have "
+               "gone, write (tag != 'a' OR tag = '')";
     return slips->is_request ? ": correct the name, or leave the condition out"
                              : ": correct the name, or append ::tag if the tag is yet to come";
 }
@@ -397,26 +361,39 @@ static enum err refuse(const struct slips *slips, const struct doubt *doubt)
 {
     struct quote name = quote(slice_from_text(doubt->name->text));
     struct quote table = quote(slice_from_text(doubt->table->name));
-    char suggestion[QUOTE_MAX + 40];
+    struct quote policy = quote(slice_from_text(doubt->table->database));
+    char effect[160] = "", suggestion[QUOTE_MAX + 40];
 
-    if (doubt->kind == AS_NUMBER)
+    if (doubt->kind == AS_QUOTED)
+        return err_set(ERR_INVALID, "'%s' is read as a string in %s: write \"%s\" for the name",
+                       name.text, show(doubt).text, name.text);
+    if (doubt->kind == AS_NUMBER && doubt->is_settled)
         return err_set(ERR_INVALID,
                        "\"%s\" is a tag of table \"%s\", so %s would match no row: compare it with "
                        "a string in single quotes, or with a regular expression",
-                       name.text, table.text, influxql_tree_show(doubt->comparison).text);
-    if (doubt->kind == AS_STRING && job_schema_field(doubt->table, doubt->name->text) == NULL)
+                       name.text, table.text, show(doubt).text);
+    if (job_schema_field(doubt->table, doubt->name->text) != NULL)
+        return err_set(ERR_INVALID, "\"%s\" is a field of table \"%s\", and not a tag: %s",
+                       name.text, table.text,
+                       slips->removes        ? "use millrace delete --if, or ::field in a DELETE"
+                       : slips->takes_fields ? "leave out ::tag"
+                                             : "filter by fields with SELECT ... WHERE");
+    if (doubt->kind == AS_STRING)
         return err_set(ERR_INVALID,
                        "\"%s\" is read as a name, but table \"%s\" has no such tag or field: for a "
                        "string, write '%s' in single quotes",
                        name.text, table.text, name.text);
-    if (job_schema_field(doubt->table, doubt->name->text) != NULL)
-        return refuse_field(slips, doubt);
+    if (slips->removes && doubt->name->cast == INFLUXQL_CAST_NONE &&
+        is_field_somewhere(slips, doubt))
+        return err_set(ERR_INVALID, INFLUXQL_SLIPS_PARTLY_FIELD, name.text, table.text,
+                       policy.text);
+    if (doubt->kind == AS_NEGATED)
+        (void)snprintf(effect, sizeof effect, ", so %s would %s", show(doubt).text,
+                       slips->removes ? "spare no row" : "match every row");
     (void)snprintf(suggestion, sizeof suggestion, "; did you mean the %s \"%s\"?",
                    doubt->meant.is_field ? "field" : "tag", doubt->meant.name.text);
-    return err_set(ERR_INVALID, "table \"%s\" in \"%s\" has no tag \"%s\", so %s would %s%s",
-                   table.text, quote(slice_from_text(doubt->table->database)).text, name.text,
-                   influxql_tree_show(doubt->comparison).text,
-                   slips->removes ? "spare no row" : "match every row",
+    return err_set(ERR_INVALID, "table \"%s\" in \"%s\" has no %s \"%s\"%s%s", table.text,
+                   policy.text, doubt->kind == AS_NUMBER ? "field" : "tag", name.text, effect,
                    doubt->meant.name.text[0] != '\0' ? suggestion : advice_for(slips));
 }
 
@@ -425,7 +402,9 @@ static enum err refuse_time(const struct slips *slips)
     int64_t unit_ns = epoch_likely_unit(slips->doubted_ns);
     char advice[128] = "for a time before now, write now() - 30d; otherwise a date in quotes";
 
-    if (slips->is_request)
+    if (slips->is_request && unit_ns == 0)
+        (void)snprintf(advice, sizeof advice, "add the present time to it");
+    else if (slips->is_request)
         (void)snprintf(advice, sizeof advice,
                        "if it is in %s, multiply it by %" PRId64
                        "; InfluxQL takes any time with the suffix ns",
@@ -443,12 +422,13 @@ static enum err refuse_time(const struct slips *slips)
 static enum err find_culprit(const struct slips *slips, const struct influxql_expr *expr,
                              bool *ret_may_hold, const struct influxql_expr **culprit)
 {
-    const struct influxql_expr *name = compared_name(expr), *found = NULL;
+    const struct influxql_expr *name = influxql_terms_compared_name(expr), *found = NULL;
     const struct job_table *table = current_table(slips);
     bool may_hold = expr->kind != INFLUXQL_BOOLEAN || expr->integer != 0;
     enum err err = ERR_OK;
 
     if (influxql_tree_is_list(expr)) {
+        const struct influxql_expr *list = expr;
         bool all = expr->op == INFLUXQL_AND;
 
         may_hold = all;
@@ -457,8 +437,12 @@ static enum err find_culprit(const struct slips *slips, const struct influxql_ex
 
             err = find_culprit(slips, expr, &own, &found);
             may_hold = all ? may_hold && own : may_hold || own;
+            if (!all && found == expr &&
+                influxql_terms_expects_missing(list, influxql_terms_compared_name(found)->text) &&
+                !find_meant(slips, influxql_terms_compared_name(found)).is_slip)
+                found = NULL;
         }
-    } else if (name != NULL && is_table_name(name)) {
+    } else if (name != NULL && influxql_terms_is_table_name(name)) {
         err = holds(slips, expr, table->name, &may_hold);
     } else if (name != NULL && !has_tag(slips, name->text) &&
                (name->cast == INFLUXQL_CAST_TAG || job_schema_field(table, name->text) == NULL)) {
@@ -479,7 +463,7 @@ static bool applies(const struct slips *slips, const struct doubt *doubt)
 /* Take in the current table, which has series. */
 static enum err take_names(struct slips *slips)
 {
-    struct doubt widening = {.kind = AS_NEGATED, .table = current_table(slips)};
+    struct doubt widening = {.kind = AS_NEGATED, .end = 1, .table = current_table(slips)};
     bool may_hold;
     enum err err;
 
@@ -490,17 +474,20 @@ static enum err take_names(struct slips *slips)
         if (!applies(slips, doubt))
             continue;
         doubt->is_settled = has_tag(slips, doubt->name->text);
-        if (doubt->kind == AS_NUMBER && doubt->is_settled) {
+        if (doubt->kind == AS_QUOTED)
+            doubt->is_settled |= job_schema_field(widening.table, doubt->name->text) != NULL ||
+                                 strcmp(doubt->name->text, "time") == 0;
+        if (doubt->kind >= AS_NUMBER && doubt->is_settled) {
             doubt->table = widening.table;
             return refuse(slips, doubt);
         }
-        if (doubt->kind == AS_NUMBER)
+        if (doubt->kind == AS_QUOTED || (doubt->kind == AS_NUMBER && !slips->removes))
             continue;
         if (doubt->is_settled)
             note_seen(slips, doubt);
         if (doubt->is_settled || doubt->meant.is_slip)
             continue;
-        meant = find_meant(slips, doubt->name->text);
+        meant = find_meant(slips, doubt->name);
         if (doubt->kind == AS_TAG ? job_schema_field(widening.table, doubt->name->text) != NULL
                                   : doubt->table == NULL || meant.name.text[0] != '\0') {
             doubt->table = widening.table;
@@ -513,8 +500,8 @@ static enum err take_names(struct slips *slips)
     slips->has_lacked |= !may_hold;
     if (err != ERR_OK || widening.comparison == NULL)
         return err;
-    widening.name = compared_name(widening.comparison);
-    widening.meant = find_meant(slips, widening.name->text);
+    widening.name = influxql_terms_compared_name(widening.comparison);
+    widening.meant = find_meant(slips, widening.name);
     return refuse(slips, &widening);
 }
 
@@ -524,7 +511,8 @@ static enum err conclude(struct slips *slips)
         const struct doubt *doubt = &slips->doubts[i];
 
         if (!doubt->is_settled && doubt->table != NULL &&
-            (doubt->kind != AS_MISSING || doubt->meant.is_slip))
+            (doubt->kind == AS_MISSING ? doubt->meant.is_slip
+                                       : doubt->kind != AS_NUMBER || doubt->meant.is_field))
             return refuse(slips, doubt);
         slips->has_lacked |= !doubt->is_settled;
     }
@@ -545,7 +533,7 @@ static bool settle_by_seen(struct slips *slips)
         struct doubt *doubt = &slips->doubts[i];
 
         if (applies(slips, doubt)) {
-            doubt->is_settled = doubt->kind != AS_NUMBER && was_seen(slips, doubt);
+            doubt->is_settled = doubt->kind < AS_NUMBER && was_seen(slips, doubt);
             is_open |= !doubt->is_settled;
         }
     }
@@ -627,7 +615,12 @@ static enum err step(struct job *job, struct job_env *env, enum job_next *ret_ne
         }
     }
     *ret_next = JOB_DONE;
-    return err != ERR_OK ? err : conclude(slips);
+    if (err == ERR_OK)
+        err = conclude(slips);
+    if (err == ERR_OK && slips->removal != NULL)
+        err = influxql_spared_step(&slips->spared, &slips->parts[0].from, &slips->request, env,
+                                   ret_next);
+    return err;
 }
 
 /* A delete may compile its patterns for each table. */
@@ -665,7 +658,7 @@ static uint32_t count_parts(const struct influxql_clauses *clauses, bool *has_co
 }
 
 /* Doubt a bound that looks like a length of time, as in time > 30d. The lower bound of a delete can
- * cost all rows, so it is doubted in any unit but ns. */
+ * cost all rows, so it is doubted in any unit but ns, and even in that if it is negative. */
 static void doubt_times(struct slips *slips, const struct influxql_expr *expr)
 {
     bool turned = expr->count > 0 && !influxql_tree_is_time(expr->first);
@@ -686,7 +679,7 @@ static void doubt_times(struct slips *slips, const struct influxql_expr *expr)
         return;
     if (influxql_time_of(bound, 0, NULL, &at_ns) == ERR_OK &&
         influxql_time_check(bound, at_ns) == ERR_OK &&
-        influxql_time_is_length(bound, is_lower && slips->removes) && at_ns != 0 &&
+        influxql_time_is_length(bound, is_lower && slips->removes, at_ns < 0) && at_ns != 0 &&
         at_ns > -MODERN_NS && at_ns < MODERN_NS) {
         slips->doubts_time = true;
         slips->doubted_ns = at_ns;
@@ -773,16 +766,22 @@ static bool is_in_other_unit(int64_t time_ns)
     return epoch_likely_unit(time_ns) > 1;
 }
 
+bool influxql_slips_doubts_start(const struct influxql_slips_request *request)
+{
+    return is_in_other_unit(request->from_ns) ||
+           (request->removes && request->from_ns < 0 && request->from_ns > -MODERN_NS);
+}
+
 bool influxql_slips_doubts(const struct influxql_slips_request *request)
 {
     for (uint32_t i = 0; i < request->where_count; i++) {
         const struct query_match *match = &request->where[i];
 
-        if (query_op_has_pattern(match->op) ||
+        if (request->is_probe || query_op_has_pattern(match->op) ||
             (match->op != QUERY_BETWEEN && (match->value[0] == '\0') == (match->op == QUERY_EQUAL)))
             return true;
     }
-    return is_in_other_unit(request->from_ns) || is_in_other_unit(request->to_ns);
+    return influxql_slips_doubts_start(request) || is_in_other_unit(request->to_ns);
 }
 
 static enum err find_tables(struct request_slips *own, struct job_env *env)
@@ -839,7 +838,7 @@ static enum err step_request(struct job *job, struct job_env *env, enum job_next
     }
     if (err == ERR_OK)
         err = step(job, env, ret_next);
-    if (err == ERR_OK && *ret_next == JOB_DONE && !slips->has_lacked &&
+    if (err == ERR_OK && *ret_next == JOB_DONE && !slips->has_lacked && !slips->spared.has_lacked &&
         (!slips->doubts_time || slips->has_early))
         bytes_put_u8(&env->out, 1);
     return err;
@@ -924,8 +923,9 @@ enum err influxql_slips_of_request(const struct influxql_slips_request *request,
     slips->job = (struct job){.step = step_request, .free = free_for_request};
     slips->is_request = true;
     slips->removes = request->removes;
-    slips->doubted_ns = is_in_other_unit(request->from_ns) ? request->from_ns : request->to_ns;
-    slips->doubts_time = is_in_other_unit(slips->doubted_ns);
+    slips->is_probe = request->is_probe;
+    slips->doubted_ns = influxql_slips_doubts_start(request) ? request->from_ns : request->to_ns;
+    slips->doubts_time = influxql_slips_doubts_start(request) || is_in_other_unit(request->to_ns);
     slips->reaches_modern = request->removes && request->to_ns > MODERN_NS;
     *ret_bytes = sizeof *own + own->texts.capacity + own->tables.capacity;
     *ret_job = &slips->job;

@@ -11,6 +11,7 @@
  *          missing tags, as = '' and ::tag do, a table must also have almost the same name.
  *          Both are refused if a name must be a tag, and the tables have it only as a field,
  *          or if a tag is compared with a number.
+ * VALUES   A delete must also pass influxql_spared.h.
  * TIMES    A bound that the caller doubts is refused if the tables have rows after 1990, unless
  *          they also have earlier ones. Even then, a delete must not reach the later ones.
  * EMPTY    A table without series reveals nothing, so anything passes there.
@@ -25,6 +26,11 @@
 
 #include "node/query/influxql/plan/influxql_job.h"
 
+/* Its arguments are a name, a table and the storage name of its policy. */
+#define INFLUXQL_SLIPS_PARTLY_FIELD                                                         \
+    "\"%s\" is not a field of table \"%s\" in \"%s\": append ::field to a field's name or " \
+    "name a policy that has it, and put strings in single quotes"
+
 /** Create the job that checks a statement before it runs. *ret_job is NULL if there is nothing to
  * check. The job writes nothing, and a step fails with ERR_INVALID if the statement is refused.
  * Errors: those of pattern.h and job_memory.h. */
@@ -38,7 +44,13 @@ struct influxql_slips_request {
     uint32_t where_count; /* At most QUERY_TAGS_MAX. */
     int64_t from_ns, to_ns;
     bool removes;
+    /* It precedes an export or a feed. A tag is then also refused if it differs from a known name
+     * only in case, even where that selects nothing. */
+    bool is_probe;
 };
+
+/** Whether its start may be in another unit, or relative to now. */
+bool influxql_slips_doubts_start(const struct influxql_slips_request *request);
 
 /** Whether a request needs the check even if it names no field. It compiles no slow pattern. */
 bool influxql_slips_doubts(const struct influxql_slips_request *request);

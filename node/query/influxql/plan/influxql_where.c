@@ -48,6 +48,10 @@ static enum err range_of(const struct influxql_job *with, const struct time_zone
     const struct influxql_expr *bound = turned ? comparison->first : comparison->first->next;
     enum err err = influxql_time_of(bound, with->env->now_ns, zone, &at_ns);
 
+    if (with->statement->kind == INFLUXQL_DELETE &&
+        (turned ? comparison->first->next : comparison->first)->cast != INFLUXQL_CAST_NONE)
+        return err_set(ERR_INVALID, "time is neither a field nor a tag: use --from and --to, or "
+                                    "compare it without a cast");
     if (err == ERR_OK && with->pin == NULL) /* A continuous query replaces the range. */
         err = influxql_time_check(bound, at_ns);
     if (err != ERR_OK)

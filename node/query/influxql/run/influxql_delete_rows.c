@@ -16,6 +16,7 @@
 #include <string.h>
 
 #include "node/query/influxql/plan/influxql_from.h"
+#include "node/query/influxql/plan/influxql_slips.h"
 #include "node/query/influxql/plan/influxql_targets.h"
 #include "node/query/influxql/plan/influxql_where.h"
 #include "storage/block/row_set.h"
@@ -66,11 +67,10 @@ static enum err check_fields(const struct influxql_expr *expr, const struct infl
         const char *table = from->tables[i]->name;
 
         if (!influxql_where_has_field(expr, from->tables[i]))
-            return err_set(ERR_INVALID,
-                           "invalid condition for a delete: \"%s\" is not a field of table \"%s\"; "
-                           "put strings in single quotes, or append ::field to a field's name",
+            return err_set(ERR_INVALID, INFLUXQL_SLIPS_PARTLY_FIELD,
                            quote((struct slice){expr->text, strlen(expr->text)}).text,
-                           quote((struct slice){table, strlen(table)}).text);
+                           quote((struct slice){table, strlen(table)}).text,
+                           quote(slice_from_text(from->tables[i]->database)).text);
     }
     for (expr = expr->first; expr != NULL && err == ERR_OK; expr = expr->next)
         err = check_fields(expr, from);

@@ -45,8 +45,9 @@ static const char *run(const char *text)
     static struct bytes out;
     struct influxql_request request = {
         .text = slice_from_text(text),
-        .params = slice_from_text("{\"s\":1767830400,\"ms\":{\"duration\":\"1767830400ms\"},"
-                                  "\"ns\":{\"duration\":1767830400},\"name\":{\"ident\":\"Id\"}}"),
+        .params =
+            slice_from_text("{\"s\":1767830400,\"ms\":{\"duration\":\"1767830400ms\"},"
+                            "\"ago\":{\"duration\":-3600000000000},\"name\":{\"ident\":\"Id\"}}"),
         .database = {"db", 2},
         .style = {&influxql_text_json, .epoch_ns = 1}};
     struct job *job;
@@ -96,6 +97,27 @@ Test(slips, a_delete_is_refused_where_an_unknown_name_would_widen_it)
     refused("DELETE FROM pump WHERE id = '1' OR id = '2' AND time > now() - 1h", "ambiguous");
 }
 
+Test(slips, a_delete_is_refused_if_it_misspells_the_value_that_it_spares)
+{
+    refused("DELETE FROM pump WHERE site != 'A'", "did you mean \\\"a\\\"?");
+    refused("DELETE FROM pump WHERE id != '1' AND ' a' != site", "has no value");
+    refused("DELETE FROM pump WHERE site != 'a|b'", "has no value");
+    refused("DELETE FROM pump WHERE site != 'b AND id=1'", "has no value");
+    passes("DELETE FROM pump WHERE site != 'a' AND id != '3'");
+    cr_assert_not_null(strstr(run("SELECT sum(bar) FROM pump"), "[[0,3.0]]"));
+}
+
+Test(slips, a_delete_names_what_is_wrong_with_a_field)
+{
+    refused("DELETE FROM pump WHERE Bar > 1", "did you mean the field");
+    refused("DELETE FROM pump, tank WHERE bar > 1", "append ::field");
+    refused("DELETE FROM pump, tank WHERE state != 'ok'", "append ::field");
+    refused("DELETE FROM pump WHERE time::field > 0", "neither a field nor a tag");
+    refused("DELETE FROM pump WHERE time > -3600000000000ns", "only rows after 1990");
+    passes("DELETE FROM db.autogen.pump WHERE bar > 1");
+    cr_assert_not_null(strstr(run("SELECT sum(bar) FROM pump"), "[[0,1.0]]"));
+}
+
 Test(slips, a_delete_passes_the_tables_that_its_other_conditions_rule_out)
 {
     passes("DROP SERIES WHERE nothing = 'x' OR nothing =~ /x/ OR nothing != '' OR nothing !~ /^$/");
@@ -112,7 +134,10 @@ Test(slips, a_repeated_delete_succeeds_or_says_that_the_tag_may_have_gone)
     passes("DROP SERIES FROM nothing WHERE zone1 != 'y'");
     passes("DROP SERIES FROM pump WHERE site = 'a'");
     passes("DROP SERIES FROM pump WHERE id = '2'");
-    refused("DROP SERIES FROM pump WHERE id != '3'", "An earlier delete");
+    refused("DROP SERIES FROM pump WHERE id != '3'", "If its series may have gone");
+    refused("DROP SERIES FROM pump WHERE Site != 'b' OR Site = ''", "did you mean");
+    passes("DROP SERIES FROM pump WHERE id != '3' OR id = ''");
+    cr_assert_null(strstr(run("SHOW SERIES FROM pump"), "site"));
 }
 
 Test(slips, a_read_is_refused_if_none_of_its_tables_has_a_negated_name)
@@ -124,6 +149,9 @@ Test(slips, a_read_is_refused_if_none_of_its_tables_has_a_negated_name)
     refused("SELECT max(bar) FROM (SELECT * FROM pump) WHERE Id != '1'", "has no tag");
     refused("SELECT bar FROM pump WHERE id != \"1\"", "write '1' in single quotes");
     refused("SELECT bar FROM pump WHERE state = ok", "write 'ok' in single quotes");
+    refused("SELECT bar FROM pump WHERE 'state' != 'ok'", "is read as a string");
+    refused("SELECT bar FROM pump WHERE 'time' > '2026-01-01'", "is read as a string");
+    passes("SELECT bar FROM pump WHERE 'All' = 'All' OR id = 'All'");
     refused("SELECT bar FROM pump WHERE id != 1", "is a tag");
     passes("SELECT bar FROM pump WHERE nothing != 1");
     refused("SELECT bar FROM pump WHERE Id != site", "has no tag");
@@ -146,7 +174,9 @@ Test(slips, a_read_may_select_a_missing_tag_unless_it_looks_like_another_name)
     passes("SELECT level FROM tank WHERE zone2 = ''");
     passes("SELECT bar FROM pump WHERE Site =~ /.*/");
     refused("SELECT bar FROM pump WHERE Site = ''", "did you mean the tag");
-    refused("SELECT bar FROM pump WHERE stie::tag != 'a'", "did you mean the tag");
+    refused("SELECT bar FROM pump WHERE stie = ''", "did you mean the tag");
+    refused("SELECT bar FROM pump WHERE Site::tag != 'a'", "did you mean the tag");
+    passes("SELECT bar FROM pump WHERE size::tag != 'a'");
     refused("SELECT bar FROM pump WHERE state::tag = 'ok'", "leave out ::tag");
 }
 
@@ -193,11 +223,13 @@ Test(slips, a_time_in_another_unit_is_refused_in_any_statement)
         {"(now() - 30) * 1", "30 has no unit"},
         {"now() / 1000000000", "timestamps need no conversion"},
         {"1h - now()", "write now() - 1h"},
+        {"$ago", "only rows after 1990"},
+        {"now() - 2592000000000000", "write 30d"},
         {"-1h", "only rows after 1990"},
         {"now() - 1h / 0", "divides by zero"}};
     static const char *const good[] = {"0",
                                        "1767830400ns",
-                                       "$ns",
+
                                        "1767830400000000000 - 1h",
                                        "now() - 0",
                                        "now() / 1h * 1h",
@@ -249,8 +281,8 @@ Test(slips, parentheses_keep_a_time_range_on_one_side_of_or)
 static const char *verdict(const char *table, struct query_match match, int64_t from_ns,
                            bool removes)
 {
-    struct influxql_slips_request request = {"db",    table,     &match, match.name != NULL,
-                                             from_ns, INT64_MAX, removes};
+    struct influxql_slips_request request = {"db",    table,     &match,  match.name != NULL,
+                                             from_ns, INT64_MAX, removes, false};
     struct bytes out = {0};
     struct job *job;
     uint64_t bytes;
@@ -281,6 +313,8 @@ Test(slips, a_native_request_follows_the_same_rules)
         {"", {"id", "1", QUERY_NOT_EQUAL}, 0, "passes", "has no tag"},
         {"nothing", {"id", "1", QUERY_NOT_EQUAL}, NOW_S, "passes", "passes"},
         {"pump", {0}, NOW_S, "if it is in s, multiply it by 1000000000", "only rows after"},
+        {"pump", {0}, -3600000000000, "confirmed", "add the present time"},
+        {"pump", {"site", "'a'", QUERY_NOT_EQUAL}, 0, "confirmed", "did you mean"},
         {"uptime", {0}, NOW_S, "confirmed", "confirmed"},
         {"mixed", {0}, NOW_S, "confirmed", "rows after 1990"},
     };
