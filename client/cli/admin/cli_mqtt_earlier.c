@@ -5,6 +5,7 @@
 #include "client/cli/admin/cli_mqtt_erase.h"
 #include "client/cli/admin/cli_mqtt_letters.h"
 #include "client/common/payload/payload_clock.h"
+#include "client/common/payload/payload_rule.h"
 #include "client/lib/client.h"
 #include "client/lib/query.h"
 
@@ -20,6 +21,7 @@ struct old_row {
     size_t texts_at; /* Its table, and the name and value of each tag, all with a NUL. */
     size_t first;    /* The index of its first value. */
     uint32_t value_count, tag_count;
+    uint32_t sure_count; /* The later values are empty texts, which may not have been stored. */
     uint32_t owner;
     bool has_time; /* It has a timestamp of its own, which other messages may have too. */
     bool is_moved; /* The new rows have all its values, in whatever place. */
@@ -162,6 +164,22 @@ static void put_string(struct bytes *texts, struct slice text)
     bytes_put_u8(texts, 0);
 }
 
+/* Move the empty texts of a row behind its other values. Returns how many those are. */
+static uint32_t put_empty_texts_last(struct line *row)
+{
+    uint32_t count = 0;
+
+    for (uint32_t i = 0; i < row->field_count; i++) {
+        struct line_field field = row->fields[i];
+
+        if (field.type == FIELD_STRING && field.text.size == 0)
+            continue;
+        row->fields[i] = row->fields[count];
+        row->fields[count++] = field;
+    }
+    return count;
+}
+
 /* Note `earlier->row`. Returns whether the new rows have all its values. */
 static bool note_row(struct cli_mqtt_earlier *earlier, uint32_t owner, struct slice message,
                      bool has_time)
@@ -173,6 +191,7 @@ static bool note_row(struct cli_mqtt_earlier *earlier, uint32_t owner, struct sl
                           .first = earlier->values.size / sizeof(struct payload_ties_cell),
                           .value_count = row->field_count,
                           .tag_count = row->tag_count,
+                          .sure_count = put_empty_texts_last(&earlier->row),
                           .owner = owner,
                           .has_time = has_time,
                           .is_moved = true};
@@ -203,8 +222,7 @@ static enum err use_rule(struct cli_mqtt_earlier *earlier, struct slice text)
         return ERR_OK;
     payload_rules_free(earlier->rules);
     earlier->rules = NULL;
-    return text.size > 0 ? payload_rules_read("its earlier rule", text, "", &earlier->rules)
-                         : ERR_OK;
+    return text.size > 0 ? payload_rules_read_kept(text, &earlier->rules) : ERR_OK;
 }
 
 static bool has_no_row(const struct dead_letter *letter)
@@ -310,13 +328,14 @@ static void claim(struct pass *pass, struct old_row *old)
 {
     const struct line *row = &pass->earlier->row;
     const struct payload_ties_cell *values = (const void *)pass->earlier->values.data;
+    uint32_t needed = old->sure_count > 0 ? old->sure_count : old->value_count;
     bool is_tie = old->has_time && old->time_ns % PAYLOAD_TIE_UNIT_NS == 0 &&
                   row->time_ns % PAYLOAD_TIE_UNIT_NS != 0;
 
     if (old->is_found || (row->time_ns != old->time_ns && !is_tie))
         return;
     values += old->first;
-    for (uint32_t i = 0; i < old->value_count && old->has_time; i++) {
+    for (uint32_t i = 0; i < needed && old->has_time; i++) {
         uint32_t at = find_cell(pass, values[i].name);
 
         if (at == row->field_count || pass->cells[at].value != values[i].value)

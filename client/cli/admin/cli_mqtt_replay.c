@@ -25,6 +25,7 @@
 #include "client/cli/common/cli.h"
 #include "client/common/formats/mqtt_packet.h"
 #include "client/common/payload/payload_history.h"
+#include "client/common/payload/payload_rule.h"
 #include "client/common/payload/payload_type.h"
 #include "client/lib/client.h"
 #include "client/lib/query.h"
@@ -342,7 +343,7 @@ static bool is_worth_storing(const struct dead_letter *letter, const struct payl
     if (letter->is_truncated || result->verdict == PAYLOAD_REJECTED)
         return false;
     if (!letter->is_rejected && letter->left_out == 0 &&
-        slice_equal(letter->rule, result->rule->text))
+        payload_rules_is_same(letter->rule, result->rule->text))
         return false;
     return result->left_out == 0 || letter->is_rejected || result->left_out < letter->left_out;
 }

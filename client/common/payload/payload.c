@@ -85,8 +85,29 @@ static void add_client_tag(struct payload *payload)
             (struct tag){payload->rule->client_tag, payload->message->client};
 }
 
+/* The fields of a device share a series, so the level that names one is no part of its tag. */
+static enum err add_topic_tag(struct payload *payload)
+{
+    struct slice topic = payload->message->topic, field = payload->field;
+    enum err err = ERR_OK;
+
+    if (payload->rule->has_tags && field.size > 0 && field.size + 1 < topic.size) {
+        size_t start = (size_t)(field.data - topic.data), end = start + field.size;
+
+        if (end == topic.size)
+            topic.size = start - 1;
+        else
+            err = payload_build_join(payload, (struct slice){topic.data, start},
+                                     (struct slice){topic.data + end + 1, topic.size - end - 1},
+                                     PAYLOAD_TEXT(""), &topic);
+    }
+    /* It comes last, so that line protocol can drop it. */
+    payload->tags[payload->tag_count++] = (struct tag){PAYLOAD_SLICE("topic"), topic};
+    return err;
+}
+
 /* Set the table, the tags and the field from the rule and the topic. */
-static void apply_topic(struct payload *payload)
+static enum err apply_topic(struct payload *payload)
 {
     const char *pattern = payload->rule->rule.topic;
     struct slice rest = payload->message->topic;
@@ -105,12 +126,10 @@ static void apply_topic(struct payload *payload)
     }
     if (payload->rule->client_tag.size > 0)
         add_client_tag(payload);
-    if (!payload->rule->omits_topic) /* It comes last, so that line protocol can drop it. */
-        payload->tags[payload->tag_count++] =
-            (struct tag){PAYLOAD_SLICE("topic"), payload->message->topic};
     payload->has_table = payload->table.size > 0;
     if (!payload->has_table)
         payload->table = first_level(payload->message->topic);
+    return payload->rule->omits_topic ? ERR_OK : add_topic_tag(payload);
 }
 
 /* ---- The payload --------------------------------------------------------------------------- */
@@ -189,7 +208,8 @@ static enum err decode_other(struct payload *payload, struct slice text)
             payload_build_remark(payload, "it is stored as text, since it is not line protocol",
                                  err_detail());
         payload_build_reset(payload);
-        apply_topic(payload);
+        if ((err = apply_topic(payload)) != ERR_OK)
+            return err;
     } else if (payload->message->content == PAYLOAD_CONTENT_UNKNOWN) {
         payload->form = PAYLOAD_FORM_BARE;
     }
@@ -283,7 +303,8 @@ static enum err decode(struct payload *payload)
     if (payload->rule->client_tag.size > 0 && payload->message->client.size > 0 &&
         (err = check_text("client identifier", payload->message->client)) != ERR_OK)
         return err;
-    apply_topic(payload);
+    if ((err = apply_topic(payload)) != ERR_OK)
+        return err;
     if (format == PAYLOAD_SPARKPLUG)
         return payload_sparkplug_rows(payload);
     if (text.size == 0)

@@ -60,6 +60,7 @@ struct payload_message {
     enum payload_content content;
     bool is_will; /* It was written before its connection began, so its timestamps are not used. */
     int64_t arrival_ns; /* By the site's clock, as for payload_row(). 0: that time is unknown. */
+    int64_t passed_ns;  /* If positive, a time that has passed even if that clock is ahead. */
     uint32_t sequence;  /* It orders messages that are given one arrival time. */
 };
 

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #include "client/common/payload/payload_time.h"
+#include "client/common/payload/payload_type.h"
 #include "storage/base/check.h"
 
 enum { FEW_FIELDS = 8, FEW_ROWS = 64 };
@@ -285,6 +286,53 @@ static enum err separate_lines(struct payload *payload)
     return ERR_OK;
 }
 
+/* ---- Empty texts --------------------------------------------------------------------------- */
+
+/* Whether a value gives its table a field of text for its name, whatever that table has. */
+static bool makes_text_field(struct line_field field)
+{
+    return field.type == FIELD_STRING && !payload_type_is_tentative(&field) &&
+           !(field.is_inferred && payload_type_unquote(&field));
+}
+
+static bool has_blank(const struct payload *payload)
+{
+    for (uint32_t i = 0; i < payload->value_count; i++) {
+        if (payload_type_is_blank(&payload->values[i].field))
+            return true;
+    }
+    return false;
+}
+
+/* An empty text is a value if another row makes its field one of text, even if that row is written
+ * later. The first pass marks the slots of those fields, and the second reads them. */
+static enum err declare_blanks(struct payload *payload)
+{
+    uint32_t mask = UINT32_MAX >> (__builtin_clz(payload->value_count - 1) - 1);
+    void *slots = NULL;
+    enum err err = payload_build_alloc(payload, (mask + 1) * sizeof(uint64_t), &slots);
+
+    if (err != ERR_OK)
+        return err;
+    memset(slots, 0, (mask + 1) * sizeof(uint64_t));
+    for (uint32_t at = 0; at < 2 * payload->row_count; at++) {
+        const struct payload_draft *row = &payload->rows[at % payload->row_count];
+        uint64_t table = key_hash(row->series->table.data, row->series->table.size);
+
+        for (uint32_t i = 0, value = row->first; i < row->count; i++) {
+            struct line_field *field;
+
+            value = i > 0 ? payload->values[value].next : value;
+            field = &payload->values[value].field;
+            if (at < payload->row_count && makes_text_field(*field))
+                *find_slot(slots, mask, table, field->name) |= 1;
+            else if (at >= payload->row_count && payload_type_is_blank(field))
+                field->is_inferred = (*find_slot(slots, mask, table, field->name) & 1) == 0;
+        }
+    }
+    return ERR_OK;
+}
+
 /* ---- The message --------------------------------------------------------------------------- */
 
 /* Rows of one time keep their order, which is that of their values. */
@@ -339,6 +387,8 @@ enum err payload_finish_rows(struct payload *payload)
     if (err == ERR_OK && payload->is_verbatim && !payload->rule->overwrites &&
         payload->row_count > 1 && payload->value_count > 1)
         err = separate_lines(payload);
+    if (err == ERR_OK && payload->row_count > 1 && payload->value_count > 1 && has_blank(payload))
+        err = declare_blanks(payload);
     for (uint32_t i = 0; i < payload->row_count && err == ERR_OK; i++) {
         if (payload->rows[i].count > 0 &&
             !payload_time_is_plausible(payload, payload->rows[i].time))

@@ -79,6 +79,8 @@ enum err payload_lines_rows(struct payload *payload, struct slice text)
     if (payload->line == NULL && (payload->line = malloc(sizeof *payload->line)) == NULL)
         return err_set(ERR_NO_MEMORY, "no memory for a line");
     memcpy(tags, payload->tags, tag_count * sizeof *tags);
+    if (payload->rule->adds_topic) /* The whole topic, since {_field} names no field of a line. */
+        tags[tag_count++] = (struct tag){PAYLOAD_SLICE("topic"), payload->message->topic};
     payload->is_verbatim = true;
     line_parser_init(&parser, LINE_TIME_GUESSED);
     line_parser_feed(&parser, text.data, text.size, 0);

@@ -65,6 +65,8 @@ struct payload_mapping {
     enum payload_format format;
     bool ignore;        /* With PAYLOAD_EDGEX, the events among its messages are stored anyway. */
     bool omits_topic;   /* Its rows have no tag `topic`. */
+    bool adds_topic;    /* Lines get it too, since the rule and not the line names their series. */
+    bool has_tags;      /* In `tags`, or in its pattern. */
     struct slice table; /* Empty: the topic gives it. */
     struct slice time;  /* A path. Empty: a member `time`, `timestamp` or `ts`. */
     const struct time_zone *zone; /* Of times without an offset. NULL: they are not used. */
@@ -113,5 +115,16 @@ bool payload_rule_next_name(const char **pattern, struct slice *topic, struct ta
 /** As payload_rule_match(), for the user's rules, which may be NULL (payload_rules.c). */
 const struct payload_mapping *payload_rules_match(const struct payload_rules *rules,
                                                   struct slice topic, struct slice bytes);
+
+/**
+ * Read the `text` of a rule as a kept message has stored it, with the meaning that it had then.
+ *
+ * Up to 0.14.0, a rule with tags always omitted the tag `topic`, and so did line protocol. So the
+ * `text` of a rule with `adds_topic` ends with a comment, and one without it has that meaning.
+ * Errors  Those of payload_rules_read().
+ */
+MUST_CHECK enum err payload_rules_read_kept(struct slice text, struct payload_rules **ret_rules);
+/** Whether two such texts differ at most in that comment. */
+bool payload_rules_is_same(struct slice left, struct slice right);
 
 #endif

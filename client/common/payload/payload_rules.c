@@ -10,6 +10,9 @@
 #include "storage/text/quote.h"
 #include "storage/text/zone.h"
 
+/* Kept messages store this after a rule with `adds_topic`, so it must never change. */
+#define TOPIC_MARK " # with the tag topic"
+
 enum {
     ITEMS_MAX = 4096, /* In all lists of all rules. */
     WORD_MAX = 255,   /* Bytes of a name or a path. */
@@ -24,6 +27,7 @@ struct payload_rules {
     char names[PAYLOAD_RULES_MAX][16];
     struct time_zone *zones[PAYLOAD_RULES_MAX]; /* Owned: those that each rule was first to use. */
     const char *zone_names[PAYLOAD_RULES_MAX];
+    char *marked[PAYLOAD_RULES_MAX]; /* Owned: the texts that end with TOPIC_MARK. */
     struct payload_item items[ITEMS_MAX];
     char words[PAYLOAD_RULES_TEXT_MAX]; /* All texts of the rules, each with a NUL. */
     char text[PAYLOAD_RULES_TEXT_MAX];
@@ -432,15 +436,17 @@ static enum err check_names(struct payload_mapping *rule)
     struct tag level;
     uint32_t count = 0;
     enum err err = ERR_OK;
-    bool has_tags = rule->tags.count > 0;
+    bool has_wildcard = has_unnamed_wildcard(pattern), has_table = rule->table.size > 0;
 
+    rule->has_tags = rule->tags.count > 0;
     while (err == ERR_OK && payload_rule_next_name(&pattern, &topic, &level)) {
         bool is_table = slice_equal(level.name, PAYLOAD_TEXT("_table"));
 
         if (is_table && rule->table.size > 0)
             return err_set(ERR_INVALID, "it has both table and {_table}; remove one");
+        has_table |= is_table;
         if (level.name.data[0] != '_')
-            has_tags = true;
+            rule->has_tags = true;
         else if (!is_table && !slice_equal(level.name, PAYLOAD_TEXT("_field")))
             return err_set(ERR_INVALID, "{%s}: only {_table} and {_field} may begin with _",
                            quote(level.name).text);
@@ -450,9 +456,10 @@ static enum err check_names(struct payload_mapping *rule)
         err = add_name(names, &count, rule->tags.items[i].name);
     /* The devices that only a wildcard tells apart must not share a series. */
     rule->omits_topic = rule->format == PAYLOAD_EDGEX || rule->format == PAYLOAD_SPARKPLUG ||
-                        (has_tags && !has_unnamed_wildcard(rule->rule.topic));
+                        (rule->has_tags && !has_wildcard);
     for (uint32_t i = 0; i < count; i++)
         rule->omits_topic |= slice_equal(names[i], PAYLOAD_TEXT("topic"));
+    rule->adds_topic = has_wildcard && !rule->omits_topic && (rule->has_tags || has_table);
     if (err != ERR_OK || rule->client_tag.size == 0)
         return err;
     if (slice_equal(rule->client_tag, PAYLOAD_TEXT("topic")))
@@ -544,6 +551,18 @@ static enum err read_rule(struct reading *reading)
     return reading->is_full ? too_long() : check_rule(reading->rule, lines);
 }
 
+static enum err mark_rule(struct payload_rule *rule, char **ret_marked)
+{
+    char *text = malloc(rule->text.size + sizeof TOPIC_MARK);
+
+    if (text == NULL)
+        return err_set(ERR_NO_MEMORY, "no memory to read the rules");
+    memcpy(mempcpy(text, rule->text.data, rule->text.size), TOPIC_MARK, sizeof TOPIC_MARK);
+    rule->text = slice_from_text(text);
+    *ret_marked = text;
+    return ERR_OK;
+}
+
 static enum err read_rules(struct reading *reading, const struct yaml_node *list)
 {
     struct payload_rules *rules = reading->rules;
@@ -562,7 +581,10 @@ static enum err read_rules(struct reading *reading, const struct yaml_node *list
         reading->rule->rule.name = rules->names[rules->count];
         (void)snprintf(rules->names[rules->count], sizeof *rules->names, "rule %u",
                        rules->count + 1);
-        if ((err = read_rule(reading)) != ERR_OK)
+        err = read_rule(reading);
+        if (err == ERR_OK && reading->rule->adds_topic)
+            err = mark_rule(&reading->rule->rule, &rules->marked[rules->count]);
+        if (err != ERR_OK)
             return err_wrap(err, "%s", reading->rule->rule.name);
     }
     return ERR_OK;
@@ -619,10 +641,39 @@ enum err payload_rules_read(const char *name, struct slice text, const char *pat
     return err;
 }
 
+static struct slice without_mark(struct slice text)
+{
+    size_t size = strlen(TOPIC_MARK);
+
+    if (text.size > size && memcmp(text.data + text.size - size, TOPIC_MARK, size) == 0)
+        text.size -= size;
+    return text;
+}
+
+enum err payload_rules_read_kept(struct slice text, struct payload_rules **ret_rules)
+{
+    enum err err = payload_rules_read("its earlier rule", text, "", ret_rules);
+    struct payload_mapping *rule;
+
+    if (err != ERR_OK || without_mark(text).size < text.size)
+        return err;
+    rule = (*ret_rules)->rules;
+    rule->rule.text = without_mark(rule->rule.text);
+    rule->omits_topic |= rule->has_tags;
+    rule->adds_topic = false;
+    return ERR_OK;
+}
+
+bool payload_rules_is_same(struct slice left, struct slice right)
+{
+    return slice_equal(without_mark(left), without_mark(right));
+}
+
 void payload_rules_free(struct payload_rules *rules)
 {
     for (uint32_t i = 0; rules != NULL && i < PAYLOAD_RULES_MAX; i++) {
         free(rules->zones[i]);
+        free(rules->marked[i]);
         free(rules->rules[i].refined);
     }
     free(rules);

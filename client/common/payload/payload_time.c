@@ -83,7 +83,7 @@ bool payload_time_is_current(int64_t time_ns, int64_t arrival_ns)
 
 bool payload_time_is_plausible(struct payload *payload, struct payload_time time)
 {
-    int64_t arrival_ns = payload->message->arrival_ns;
+    int64_t arrival_ns = payload->message->arrival_ns, passed_ns = payload->message->passed_ns;
     bool is_in_range;
 
     if (payload->message->is_will) /* At its own time, it would precede its client's messages. */
@@ -99,7 +99,14 @@ bool payload_time_is_plausible(struct payload *payload, struct payload_time time
     if (payload_time_is_current(time.ns, arrival_ns)) /* Even an uptime would be nearly right. */
         return true;
     is_in_range = payload_time_is_in_range(time.ns, arrival_ns);
-    return !follow_uptime(payload, time.ns, is_in_range) && is_in_range;
+    if (follow_uptime(payload, time.ns, is_in_range))
+        return false;
+    if (!is_in_range && time.ns < arrival_ns && passed_ns > 0 &&
+        time.ns >= passed_ns - PAST_MAX / 2)
+        payload_build_doubt(payload, PAYLOAD_DOUBT_LIKELY, PAYLOAD_TEXT("time"),
+                            "it is not used, but the site's clock may be years ahead; if so, set "
+                            "the clock, and trust_time in a rule");
+    return is_in_range;
 }
 
 /* ---- One node ------------------------------------------------------------------------------ */

@@ -8,6 +8,9 @@
  *            implausible timestamps of each topic are watched, and those that advance 1,000 or
  *            1,000,000 times as fast as the site's clock stay implausible within that range. This
  *            takes two messages to the same `struct payload`, at least two seconds apart.
+ * AHEAD      The site's clock may have jumped years ahead. So a timestamp that is too old, but at
+ *            most a year before the time that has surely passed, raises a doubt, and its message is
+ *            kept. No timestamp is in that range while the site is sure of its clock.
  * Memory     Fixed. The topic that was heard longest ago is forgotten first.
  * Thread     That of the `struct payload`.
  */

@@ -5,6 +5,7 @@
 #include "client/common/payload/payload_rules.h"
 
 #include "client/common/formats/mqtt_packet.h"
+#include "client/common/payload/payload_rule.h"
 #include "tests/support/payload_rig.h"
 #include "tests/support/seed.h"
 
@@ -90,6 +91,53 @@ Test(payload_rules, an_unnamed_wildcard_keeps_the_topic_unless_the_rule_has_that
     expect("p/north/press", "1", "p,hall=north,topic=p/north/press value=1");
     expect("q/press", "{\"mode\":\"a\",\"v\":1}", "q,mode=a,topic=q/press v=1");
     expect("r/press/4711", "1", "r,topic=press value=1");
+}
+
+Test(payload_rules, a_line_gets_the_topic_if_a_rule_with_a_wildcard_changes_its_series)
+{
+    use_rules("[{topic: 'p/{hall}/+'}, {topic: 'q/+', table: t}, {topic: 'r/#', format: line},"
+              " {topic: 's/{m}', table: t}, {topic: 'u/{_table}/+'}]");
+    expect("p/n/m1", "lp v=1\nlq v=2", "lp,hall=n,topic=p/n/m1 v=1\nlq,hall=n,topic=p/n/m1 v=2");
+    expect("p/n/m1", "lp,topic=own v=1", "lp,hall=n,topic=own v=1");
+    expect("q/m1", "lp v=1", "t,topic=q/m1 v=1");
+    expect("u/t/m1", "lp v=1", "t,topic=u/t/m1 v=1");
+    expect("r/m1", "lp v=1", "lp v=1");
+    expect("s/m1", "lp v=1", "t,m=m1 v=1");
+}
+
+Test(payload_rules, the_fields_of_a_device_that_a_wildcard_matches_share_a_series)
+{
+    use_rules("[{topic: 'p/{hall}/+/{_field}'}, {topic: 'q/{hall}/{_field}/#'},"
+              " {topic: '{_field}/#', table: t, tags: [k]}]");
+    expect("p/n/m1/temp", "3", "p,hall=n,topic=p/n/m1 temp=3");
+    expect("p/n/m1/rpm", "4", "p,hall=n,topic=p/n/m1 rpm=4");
+    expect("p/n/m1/rpm", "x v=4", "x,hall=n,topic=p/n/m1/rpm v=4");
+    expect("q/n/temp/m1/a", "3", "q,hall=n,topic=q/n/m1/a temp=3");
+    expect("temp/m1", "3", "t,topic=m1 temp=3");
+    expect("temp/", "3", "t,topic=temp/ temp=3");
+}
+
+static void use_kept_rule(const char *text)
+{
+    payload_rules_free(rig.rules);
+    cr_assert_eq(payload_rules_read_kept(slice_from_text(text), &rig.rules), ERR_OK);
+    cr_assert(slice_is(payload_rules_at(rig.rules, 0)->text, text));
+}
+
+Test(payload_rules, the_rule_of_a_kept_message_has_the_meaning_of_the_release_that_kept_it)
+{
+    static const char old[] = "- {topic: \"r/{hall}/+\"}";
+    static const char new[] = "- {topic: \"r/{hall}/+\"} # with the tag topic";
+
+    use_kept_rule(old);
+    expect("r/n/m1", "1", "r,hall=n value=1");
+    use_kept_rule(new);
+    expect("r/n/m1", "1", "r,hall=n,topic=r/n/m1 value=1");
+    use_kept_rule("- {topic: \"r/+\", table: \"t\"}");
+    expect("r/m1", "1", "t,topic=r/m1 value=1");
+    expect("r/m1", "lp v=1", "t v=1");
+    cr_assert(payload_rules_is_same(slice_from_text(old), slice_from_text(new)));
+    cr_assert_not(payload_rules_is_same(slice_from_text(""), slice_from_text(new)));
 }
 
 Test(payload_rules, fields_select_by_paths)

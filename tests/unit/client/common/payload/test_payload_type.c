@@ -124,6 +124,14 @@ Test(payload_type, a_placeholder_does_not_decide_a_type)
     store("m", "unknown", "value_string=\"unknown\"");
 }
 
+Test(payload_type, an_empty_text_is_stored_if_a_later_row_of_its_message_has_a_text)
+{
+    store(
+        "m",
+        "[{\"a\":\"\",\"b\":\"\",\"c\":\"\",\"d\":\"\"},{\"a\":\"E42\",\"b\":\"7\",\"c\":\"n/a\"}]",
+        "a=\"\"");
+}
+
 Test(payload_type, a_declared_string_is_no_placeholder)
 {
     use_rules("- {topic: typed, types: {a: string, x: float}}\n"
