@@ -56,6 +56,7 @@ CONSTANTS = good({
     "Types/Boolean": 1, "Types/SByte": -128, "Types/Byte": 255, "Types/Int16": -2**15, "Types/UInt16": 2**16 - 1,
     "Types/Int32": -2**31, "Types/UInt32": 2**32 - 1, "Types/Float": 21.3, "Types/Double": -1234.56789e-30,
     "Types/String": 'rye "dark", 2 kg', "Types/DateTime": "2019-03-01T00:00:00Z", "Types/ByteString": "01fe",
+    "Types/Empty": "",
     "Types/Guid": "01020304-0506-0708-0910-111213140000", "Types/XmlElement": "<a/>", "Types/NodeId": "ns=1;i=85",
     "Types/ExpandedNodeId": "ns=1;i=86", "Types/StatusCode": 0x800A0000, "Types/QualifiedName": "Oven",
     "Types/LocalizedText": "Tür", "Types/Enumeration": 3,

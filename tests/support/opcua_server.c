@@ -172,6 +172,7 @@ static void add_types(UA_NodeId folder)
     SCALAR(folder, "Float", FLOAT, &(UA_Float){21.3F});
     SCALAR(folder, "Double", DOUBLE, &(UA_Double){-1234.56789e-30});
     SCALAR(folder, "String", STRING, &recipe);
+    SCALAR(folder, "Empty", STRING, &(UA_String){0});
     SCALAR(folder, "DateTime", DATETIME, &(UA_DateTime){UA_DateTime_fromUnixTime(1551398400)});
     SCALAR(folder, "Guid", GUID, &(UA_Guid){0x01020304, 0x0506, 0x0708, {9, 16, 17, 18, 19, 20}});
     SCALAR(folder, "ByteString", BYTESTRING, &bytes);
