@@ -6,8 +6,11 @@
  * its rows would be in. That is an ordinary retention, which the meta leader keeps in step with
  * ordinary entries. Replicas of every release therefore apply it alike.
  *
- * CHOSEN    With databases.rejected_retention, or once a user has given the policy another
- *           retention, it is left alone.
+ * LONGER    Letters that live at least as long as their rows go on doing so, unless
+ *           databases.rejected_retention is set.
+ * SHORTER   They follow only if that very policy is shortened and has had their retention. EXPLAIN
+ *           and `millrace db alter` announce that by the same rule. A new default shortens nothing,
+ *           since the rows of earlier letters would be in the old one.
  * OUTDATED  Releases up to 0.14.0 gave every such policy seven days. No shard enforces those where
  *           the rows live longer, and the meta leader replaces them.
  * Thread    The one that owns `map`.

@@ -15,6 +15,7 @@
 #include "client/lib/client.h"
 #include "client/lib/client_policy.h"
 #include "storage/base/clk.h"
+#include "storage/base/dead_letter_key.h"
 #include "storage/base/err.h"
 #include "storage/text/amount.h"
 #include "storage/text/plural.h"
@@ -393,6 +394,29 @@ static enum cli_impact tell_impact(struct millrace *m, const struct millrace_dat
     return cli_impact_tell("db", m, &text);
 }
 
+/* Report the kept messages whose retention is shortened with that of their rows. */
+static void tell_letters(struct millrace *m, const struct millrace_database *before,
+                         const struct millrace_query *rows)
+{
+    struct millrace_database *list = NULL;
+    size_t count = 0;
+
+    if (millrace_databases(m, &list, &count) != MILLRACE_OK)
+        cli_error("db", 0, "cannot check for kept messages: %s", err_detail());
+    for (size_t i = 0; i < count; i++) {
+        struct slice name = slice_from_text(list[i].name), owner = policy_owner(name);
+        char text[NAME_SIZE_MAX + 1];
+
+        (void)snprintf(text, sizeof text, "%.*s", (int)owner.size, owner.data);
+        if (!dead_letter_key_is_policy(name) || list[i].retention_ns != before->retention_ns ||
+            (strcmp(before->name, text) != 0 && !is_spelled_out(before, text)))
+            continue;
+        cli_error("db", 0, "the kept messages in \"%s\" expire at the same age", list[i].name);
+        (void)cli_loss_tell("db", m, list[i].name, rows);
+    }
+    free(list);
+}
+
 /* Report what a drop or an alter removes. Returns false if it removes nothing. */
 static bool tell_loss(struct millrace *m, const struct arguments *arguments,
                       const struct millrace_database *before, enum cli_impact *ret_impact)
@@ -416,6 +440,8 @@ static bool tell_loss(struct millrace *m, const struct arguments *arguments,
                   before->name, limit, old.retention, cutoff);
     }
     counted = !(drops || shorter) || cli_loss_tell("db", m, before->name, &rows);
+    if (shorter)
+        tell_letters(m, before, &rows);
     if (smaller) {
         cli_size_format(arguments->retention_bytes, limit);
         cli_error("db", 0, "\"%s\" will keep %s (was: %s); above that, the oldest rows expire",

@@ -13,7 +13,7 @@ import urllib.parse
 import pytest
 
 from harness import SEED, must, sparkplug, wait_success, wait_until
-from harness.clocks import DAY, Clocks
+from harness.clocks import DAY, YEAR, Clocks
 from harness.mqtt import BAD_PAYLOAD, Client
 from harness.problems import listed as problems_of, wait_healthy, wait_problem
 from operate.test_access import SecuredSite
@@ -232,6 +232,29 @@ def test_a_replay_moves_colliding_sensors_to_their_series_and_spares_other_readi
         "ble,mac=A temp=-18", "ble,mac=B temp=2.5", 'ble,topic=ble mac="A",temp=2.5', 'ble,topic=ble mac="B",temp=-18']
 
 
+def test_a_replay_replaces_the_rows_that_each_release_has_made_of_a_message(site):
+    def message(hall):
+        return json.dumps([{"ts": second, "mac": mac, "temp": 1, "note": ""} for mac in (hall + "1", hall + "2")])
+
+    second, rule = int(time.time()) - 5, {"topic": "halls/{hall}/+", "database": "halls"}
+    reload(site, rule)
+    with Client(port(site.nodes[0])) as client:
+        assert client.publish("halls/n/m1", message("N")) == 0
+    # Release 0.14.0 stored neither the tag topic nor empty texts, and kept the rule without a comment.
+    reason = kept(site, "halls")[0]["reason"].rsplit(" # ", 1)[0]
+    site.nodes[0].write("/write?db=halls", f'halls,hall=s mac="S1",temp=1 {second * 10**9}\n'
+                        f'halls,hall=s mac="S2",temp=1 {second * 10**9 + 1001}')
+    texts = {"topic": "halls/s/m1", "payload": message("S"), "reason": reason}
+    fields = ",".join('%s="%s"' % (name, text.replace('"', '\\"')) for name, text in texts.items())
+    site.nodes[0].write("/write?db=halls/_rejected", f"_messages,origin=old {fields},replayed=false")
+    assert replay(site, "--db", "halls") == (0, 0, 2) and len(lines_of(site, "halls")) == 4
+    assert not any("topic=halls/s" in line for line in lines_of(site, "halls"))
+    reload(site, {**rule, "tags": ["mac"]})
+    assert replay(site, "--db", "halls") == (2, 0, 0)
+    assert lines_of(site, "halls") == [f"halls,hall={hall},mac={hall.upper()}{n},topic=halls/{hall}/m1 temp=1"
+                                       for hall in "ns" for n in (1, 2)]
+
+
 def test_a_replay_replaces_fields_of_every_type_and_a_dismissal_deletes_nothing(site):
     values = [True, -7, 1e-9, 1e22, 2**63 + 1, -2**60, 'a\'"\\\nb']
     reload(site, {"topic": "kinds/+", "database": "kinds"})
@@ -366,6 +389,25 @@ def test_kept_messages_expire_by_a_chosen_period_and_the_rows_stay(make_cluster)
     assert [row["payload"] for row in kept(site, "plant")] == ["{new"]
 
 
+def test_a_clock_that_has_jumped_ahead_keeps_the_messages_whose_times_it_rejects(make_cluster):
+    site = make_cluster(nodes=1, shards=1)
+    node, clocks, now = site.nodes[0], Clocks(site), int(time.time())
+    configure(node)
+    clocks.start(node)
+    site.wait_ready()
+    clocks.set(node, 5 * YEAR)
+    wait_problem(node, "clock", "min late")
+    with Client(port(node)) as client:
+        assert not any(client.publish_all([("a", f"a v=1 {now}"), ("b", json.dumps({"v": 2, "ts": now})),
+                                           ("unset", '{"v":3,"ts":946684800}')]))
+    assert [row["topic"] for row in kept(site, "plant")] == ["a", "b"]
+    clocks.set(node, 0, synchronized=True)
+    reload(site, {"topic": "#", "trust_time": True})
+    assert replay(site) == (2, 0, 0)
+    rows = query(site, "plant", "SELECT v FROM a, b WHERE time < now() + 3000d")
+    assert [(row["time"], row["v"]) for row in rows] == [(now * 10**9, 1), (now * 10**9, 2)]
+
+
 def test_sparkplug_data_is_never_replayed_under_the_names_of_another_birth(site):
     now = int(time.time() * 1000)
 
@@ -398,12 +440,25 @@ def retention(site, database):
 
 
 def test_messages_follow_the_retention_of_their_rows_unless_they_have_their_own(site):
+    def removed(policy, duration):
+        rows = query(site, "aging", f"EXPLAIN ALTER RETENTION POLICY {policy} ON aging DURATION {duration}")
+        return {row["policy"]: row["rows"] for row in rows if row["rows"]}
+
     reload(site, {"topic": "aging/#", "database": "aging"})
     must(site.run("db", "create", "aging", "--retention", "30d"))
     with Client(port(site.nodes[0])) as client:
         client.publish("aging/a", "{")
     assert retention(site, "aging") == "720h0m0s"
-    must(site.run("db", "alter", "aging", "--retention", "2d"))
+    old = time.time_ns() - 10 * 86400 * 10**9
+    site.nodes[0].write("/write?db=aging/_rejected", f"_messages,origin=old replayed=true {old}")
+    query(site, "aging", "CREATE RETENTION POLICY hot ON aging DURATION 1d REPLICATION 1 DEFAULT")
+    assert retention(site, "aging") == "720h0m0s" and removed("hot", "2h") == {}
+    assert "kept messages" not in site.run("db", "alter", "aging", "--retention", "2h").stderr
+    must(site.run("db", "alter", "aging", "--retention", "40d"))
+    assert retention(site, "aging") == "960h0m0s"
+    assert removed("hot", "2d") == {"aging/_rejected": 1} and removed("autogen", "2d") == {}
+    told = site.run("db", "alter", "aging/hot", "--retention", "2d").stderr
+    assert '"aging/_rejected" expire at the same age\nmillrace db: 1 row will be deleted' in told
     assert retention(site, "aging") == "48h0m0s"
     query(site, "aging", "CREATE RETENTION POLICY long ON aging DURATION INF REPLICATION 1 DEFAULT")
     assert retention(site, "aging") == "0s"
