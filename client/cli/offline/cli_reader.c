@@ -230,32 +230,6 @@ static enum err open_backup(const char *dir, const char *database, struct cli_re
     return ERR_OK;
 }
 
-static bool has_table(const struct schema_map *map, struct slice storage, const char *table)
-{
-    char key[KEY_SIZE_MAX];
-    size_t size = key_write_table(storage, slice_from_text(table), key, sizeof key);
-
-    return size > 0 && field_types_table(&map->fields, (struct slice){key, size}) != NULL;
-}
-
-static void list_policies(struct cli_reader *reader, struct cli_policies *policies)
-{
-    const struct schema_map *map = &reader->schema.map;
-    struct slice database = slice_from_text(policies->database);
-
-    for (uint32_t i = 0; i < map->database_count; i++) {
-        const struct schema_database *record = &map->databases[i];
-        struct slice name = slice_from_text(record->name);
-        bool is_first = slice_equal(name, database);
-
-        if (record->dropped || !(is_first || slice_equal(policy_owner(name), database)) ||
-            (policies->table != NULL && !has_table(map, name, policies->table)))
-            continue;
-        cli_policies_add(policies, is_first ? policy_first(&record->policies) : policy_suffix(name),
-                         slice_equal(name, policy_storage_name(&reader->storage)));
-    }
-}
-
 /* ---- Queries ------------------------------------------------------------------------------- */
 
 /* Where the results of all shards go. */
@@ -379,6 +353,48 @@ static enum err scan_backup(struct cli_reader *reader, const struct millrace_que
     err = scan_shards(reader, &(struct sink){.query = query, .on_part = on_part, .ctx = ctx});
     free(query);
     return err;
+}
+
+/* The saved field types can lag behind the log, so this asks the shards. If they cannot tell, the
+ * policy counts as having the table. */
+static bool has_table(const struct cli_reader *reader, const struct policy_storage *policy,
+                      const char *table)
+{
+    struct cli_reader view = *reader;
+    struct millrace_result *tables;
+    struct millrace_value name;
+    bool has = false;
+
+    if (cli_schema_resolve(&reader->schema.map, policy_storage_name(policy), &view.storage,
+                           &view.drop) != ERR_OK ||
+        query_backup(&view, &(struct millrace_query){.about = "tables"}, &tables) != ERR_OK)
+        return true;
+    for (size_t row = 0; !has && row < millrace_result_rows(tables); row++)
+        has = millrace_result_get(tables, row, 0, &name) &&
+              slice_is((struct slice){name.as.s.data, name.as.s.size}, table);
+    millrace_result_free(tables);
+    return has;
+}
+
+static void list_policies(struct cli_reader *reader, struct cli_policies *policies)
+{
+    const struct schema_map *map = &reader->schema.map;
+    struct slice database = slice_from_text(policies->database);
+
+    for (uint32_t i = 0; i < map->database_count; i++) {
+        const struct schema_database *record = &map->databases[i];
+        struct slice name = slice_from_text(record->name);
+        bool is_first = slice_equal(name, database);
+        struct slice policy = is_first ? policy_first(&record->policies) : policy_suffix(name);
+        struct policy_storage whole;
+
+        if (record->dropped || !(is_first || slice_equal(policy_owner(name), database)) ||
+            (policies->table != NULL && policy_join(database, policy, &whole) &&
+             !has_table(reader, &whole, policies->table)))
+            continue;
+        cli_policies_add(policies, policy,
+                         slice_equal(name, policy_storage_name(&reader->storage)));
+    }
 }
 
 int cli_reader_export(int argc, char **argv)
