@@ -352,11 +352,21 @@ static void claim(struct pass *pass, struct old_row *old)
     old->is_found = true;
 }
 
+/* The node adds this to a row from a broker's queue, so no decoding of its message has it. */
+static bool is_estimate_flag(const struct pass *pass, uint32_t at)
+{
+    const struct line_field *field = &pass->earlier->row.fields[at];
+
+    return !pass->is_claimed[at] && field->type == FIELD_BOOL &&
+           slice_is(field->name, "time_estimated");
+}
+
 /* Decide which values of the stored row to delete. */
 static void choose(struct pass *pass, bool *goes)
 {
     const struct line *row = &pass->earlier->row;
-    bool has_obsolete = false, is_proven = row->field_count < LINE_FIELDS_MAX;
+    bool has_obsolete = false, has_kept = false, is_proven = row->field_count < LINE_FIELDS_MAX;
+    uint32_t flag = row->field_count;
 
     while (pass->at < pass->end && pass->at->time_ns <= row->time_ns - PAYLOAD_TIES_SPAN_NS)
         pass->at++;
@@ -368,9 +378,16 @@ static void choose(struct pass *pass, bool *goes)
         claim(pass, old);
     for (uint32_t i = 0; i < row->field_count; i++) {
         goes[i] = !set_has(&pass->earlier->kept, place_of(pass->series, pass->cells[i]));
+        if (goes[i] && is_estimate_flag(pass, i)) {
+            flag = i;
+            continue;
+        }
+        has_kept |= !goes[i];
         has_obsolete |= goes[i] && pass->is_claimed[i];
         is_proven &= !goes[i] || (pass->is_claimed[i] && !pass->is_needed[i]);
     }
+    if (flag < row->field_count)
+        goes[flag] = has_obsolete && !has_kept;
     pass->counts->spared += has_obsolete && !is_proven;
     if (!is_proven)
         memset(goes, 0, row->field_count * sizeof *goes);

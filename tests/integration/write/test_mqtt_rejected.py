@@ -247,6 +247,7 @@ def test_a_replay_replaces_the_rows_that_each_release_has_made_of_a_message(site
     texts = {"topic": "halls/s/m1", "payload": message("S"), "reason": reason}
     fields = ",".join('%s="%s"' % (name, text.replace('"', '\\"')) for name, text in texts.items())
     site.nodes[0].write("/write?db=halls/_rejected", f"_messages,origin=old {fields},replayed=false")
+    site.nodes[0].write("/write?db=halls", f"halls,hall=s time_estimated=true {second * 10**9}")  # As from a queue.
     assert replay(site, "--db", "halls") == (0, 0, 2) and len(lines_of(site, "halls")) == 4
     assert not any("topic=halls/s" in line for line in lines_of(site, "halls"))
     reload(site, {**rule, "tags": ["mac"]})
