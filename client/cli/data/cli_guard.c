@@ -29,10 +29,11 @@ void cli_guard_fini(struct cli_guard *guard)
 
 enum err cli_guard_refuse_blind(void)
 {
-    return err_set(ERR_CANCELED,
-                   "this client may not read the database, so the import cannot check whether it "
-                   "would replace stored values: give the client the role reader too, or add "
-                   "--replace to store the rows without that check");
+    return err_set(
+        ERR_CANCELED,
+        "this client may not read the database, so the import cannot check whether it "
+        "would replace stored values: check --db, give the client the role reader for it, or add "
+        "--replace to store the rows without that check");
 }
 
 void cli_guard_expect(struct cli_guard *guard, struct slice table, struct cli_vacancy_range range)
@@ -87,7 +88,8 @@ static enum err add_suspect(struct cli_guard *guard, struct cli_guard_suspect su
     return ERR_OK;
 }
 
-static void clear_suspects(struct cli_guard *guard, const struct line *row)
+/* The last value of a place decides whether its suspect is cleared. */
+static void review_suspects(struct cli_guard *guard, const struct line *row, uint64_t number)
 {
     uint64_t series_hash = repeats_series_hash(row, (struct slice){0});
 
@@ -96,9 +98,33 @@ static void clear_suspects(struct cli_guard *guard, const struct line *row)
         struct cli_guard_suspect *suspect =
             find_suspect(guard, key_of_place(guard, row, series_hash, field->name));
 
-        if (suspect != NULL && suspect->value == cli_held_hash(field))
-            suspect->row = 0;
+        if (suspect != NULL)
+            suspect->row = suspect->value == cli_held_hash(field) ? 0 : number;
     }
+}
+
+/* Count the suspects that are not cleared. Returns the one of the first row, or NULL. */
+static const struct cli_guard_suspect *count_suspects(struct cli_guard *guard)
+{
+    const struct cli_guard_suspect *first = NULL;
+
+    guard->differences = 0;
+    for (uint32_t i = 0; i < guard->index.used; i++) {
+        const struct cli_guard_suspect *suspect = &guard->suspects[i];
+
+        guard->differences += suspect->row != 0;
+        if (suspect->row != 0 && (first == NULL || suspect->row < first->row))
+            first = suspect;
+    }
+    return first;
+}
+
+static void forget_suspects(struct cli_guard *guard)
+{
+    key_index_fini(&guard->index);
+    guard->index = (struct key_index){0};
+    guard->described_row = 0;
+    guard->refusal[0] = '\0';
 }
 
 /* ---- Differences --------------------------------------------------------------------------- */
@@ -159,11 +185,43 @@ static enum err on_difference(void *ctx, const struct cli_held_difference *diffe
 
 /* ---- Rows ---------------------------------------------------------------------------------- */
 
+static const struct line *withhold(struct cli_guard *guard, const struct line *row)
+{
+    uint64_t series_hash = repeats_series_hash(row, (struct slice){0});
+    struct line *kept = &guard->kept;
+
+    kept->table = row->table;
+    kept->tag_count = row->tag_count;
+    memcpy(kept->tags, row->tags, row->tag_count * sizeof *row->tags);
+    kept->has_time = true;
+    kept->time_ns = row->time_ns;
+    kept->field_count = 0;
+    for (const struct line_field *field = row->fields; field < row->fields + row->field_count;
+         field++) {
+        const struct cli_guard_suspect *suspect =
+            find_suspect(guard, key_of_place(guard, row, series_hash, field->name));
+
+        if (suspect == NULL || suspect->value == cli_held_hash(field))
+            kept->fields[kept->field_count++] = *field;
+    }
+    return kept;
+}
+
+static enum err on_review(void *ctx, const struct line *row, const struct cli_held_origin *origin)
+{
+    review_suspects(ctx, row, origin->number);
+    return ERR_OK;
+}
+
 static enum err on_release(void *ctx, const struct line *row, const struct cli_held_origin *origin)
 {
     struct cli_guard *guard = ctx;
-    enum err err = guard->release(guard->ctx, row, origin);
+    enum err err = ERR_OK;
 
+    if (guard->index.used > 0)
+        row = withhold(guard, row);
+    if (row->field_count > 0)
+        err = guard->release(guard->ctx, row, origin);
     if (err != ERR_INVALID && err != ERR_LIMIT && err != ERR_TYPE_CONFLICT)
         return err;
     guard->reject(guard->ctx, origin->line);
@@ -180,23 +238,56 @@ static enum err fail_comparison(enum err err)
                    "cannot compare the rows with the stored ones: %s", cause.detail);
 }
 
-enum err cli_guard_flush(struct cli_guard *guard)
+/* In STORE, decide whether the import goes on in spite of its suspects. */
+static enum err weigh_batch(struct cli_guard *guard, bool is_last)
+{
+    if (guard->may_withhold)
+        CHECK(cli_held_release(&guard->held, &(struct cli_held_sink){guard, NULL, on_review}) ==
+              ERR_OK);
+    if (count_suspects(guard) == NULL) {
+        forget_suspects(guard);
+        return ERR_OK;
+    }
+    if (find_suspect(guard, guard->described_key)->row == 0) {
+        guard->described_row = 0;
+        (void)snprintf(
+            guard->refusal, sizeof guard->refusal,
+            "%.900s: values differ from the stored ones; import it as a file to see which",
+            guard->name);
+    }
+    if (!guard->may_withhold || is_last || guard->index.used >= SUSPECTS_ENOUGH)
+        return ERR_CANCELED;
+    guard->differences = 0;
+    return ERR_OK;
+}
+
+/* Wait until queries see the rows that were released. Their rejections are reported elsewhere. */
+static enum err await_rows(const struct cli_guard *guard)
+{
+    enum millrace_code code = millrace_flush(guard->m, guard->timeout_ms + 1000);
+
+    return code == MILLRACE_TIMEOUT || code == MILLRACE_UNAVAILABLE
+               ? err_set((enum err)code, "%s", millrace_last_error(guard->m))
+               : ERR_OK;
+}
+
+static enum err flush(struct cli_guard *guard, bool is_last)
 {
     const struct cli_held_sink sink = {guard, on_difference, on_release};
     bool are_vacant = true;
-    enum err err = cli_vacancy_probe(&guard->vacancy, guard->m, guard->timeout_ms, &are_vacant);
+    enum err err = guard->has_doubtful ? await_rows(guard) : ERR_OK;
 
+    if (err == ERR_OK)
+        err = cli_vacancy_probe(&guard->vacancy, guard->m, guard->timeout_ms, &are_vacant);
     guard->has_overlap |= !are_vacant && guard->pass == CLI_GUARD_SURVEY;
-    if (err == ERR_OK && !are_vacant && !cli_held_is_empty(&guard->held))
+    if (err == ERR_OK && (!are_vacant || guard->has_doubtful) && !cli_held_is_empty(&guard->held))
         err = cli_held_compare(&guard->held, guard->m, guard->timeout_ms, &sink);
     if (err == ERR_DENIED)
         err = cli_guard_refuse_blind();
     else if (err != ERR_OK && err != ERR_CANCELED)
         err = fail_comparison(err);
-    if (err == ERR_OK && guard->pass == CLI_GUARD_STORE && guard->index.used > 0) {
-        guard->differences = guard->index.used;
-        err = ERR_CANCELED;
-    }
+    if (err == ERR_OK && guard->pass == CLI_GUARD_STORE && guard->index.used > 0)
+        err = weigh_batch(guard, is_last);
     if (err == ERR_OK && guard->pass == CLI_GUARD_STORE)
         err = cli_held_release(&guard->held, &sink);
     if (guard->pass == CLI_GUARD_COMPARE && !guard->has_enough) {
@@ -205,7 +296,18 @@ enum err cli_guard_flush(struct cli_guard *guard)
     }
     cli_held_clear(&guard->held);
     guard->held_since_ns = 0;
+    guard->has_doubtful = false;
     return err;
+}
+
+enum err cli_guard_flush(struct cli_guard *guard)
+{
+    return flush(guard, false);
+}
+
+enum err cli_guard_end(struct cli_guard *guard)
+{
+    return flush(guard, true);
 }
 
 /* Whether the row can do no harm, whatever its table has. The files that were compared still have
@@ -213,7 +315,7 @@ enum err cli_guard_flush(struct cli_guard *guard)
 static bool is_settled(const struct cli_guard *guard, const struct line *row,
                        const struct cli_held_origin *origin)
 {
-    if (guard->m == NULL || !row->has_time)
+    if (guard->m == NULL || guard->was_empty || !row->has_time)
         return true;
     if (guard->pass == CLI_GUARD_COMPARE)
         return guard->has_enough || origin->number < guard->first_row;
@@ -231,11 +333,13 @@ enum err cli_guard_row(struct cli_guard *guard, const struct line *row,
     origin.number = ++guard->rows;
     if (guard->pass == CLI_GUARD_CONFIRM) {
         if (row->has_time)
-            clear_suspects(guard, row);
+            review_suspects(guard, row, origin.number);
         return ERR_OK;
     }
-    passes = is_settled(guard, row, &origin);
-    if (!passes)
+    origin.is_doubtful &= stores && guard->m != NULL;
+    guard->has_doubtful |= origin.is_doubtful;
+    passes = !origin.is_doubtful && is_settled(guard, row, &origin);
+    if (!passes && !origin.is_doubtful)
         err = cli_vacancy_want(&guard->vacancy, guard->scope, row->table,
                                (struct cli_vacancy_range){row->time_ns, row->time_ns}, &passes);
     if (err != ERR_OK)
@@ -253,26 +357,15 @@ enum err cli_guard_row(struct cli_guard *guard, const struct line *row,
 /* After CONFIRM, refuse the import, or choose the row at which the comparison goes on. */
 static enum err weigh_suspects(struct cli_guard *guard)
 {
-    const struct cli_guard_suspect *first = NULL;
+    const struct cli_guard_suspect *first = count_suspects(guard);
 
-    guard->differences = 0;
-    for (uint32_t i = 0; i < guard->index.used; i++) {
-        const struct cli_guard_suspect *suspect = &guard->suspects[i];
-
-        guard->differences += suspect->row != 0;
-        if (suspect->row != 0 && (first == NULL || suspect->row < first->row))
-            first = suspect;
-    }
     if (first != NULL && find_suspect(guard, guard->described_key)->row != 0)
         return ERR_CANCELED;
     guard->first_row = first != NULL ? first->row : guard->end_row;
     guard->wanted_key = first != NULL ? first->key : 0;
     guard->pass =
         first != NULL || guard->end_row <= guard->rows ? CLI_GUARD_COMPARE : CLI_GUARD_STORE;
-    key_index_fini(&guard->index);
-    guard->index = (struct key_index){0};
-    guard->described_row = 0;
-    guard->refusal[0] = '\0';
+    forget_suspects(guard);
     return ERR_OK;
 }
 

@@ -1,18 +1,22 @@
 /*
  * cli_guard.h - keeps an import from replacing a stored value with another (docs/adr/files.md).
  *
- * A stored value is safe if the input has it too, in whichever row of its series and timestamp. So
- * an import can be repeated even if its own rows replace each other. Files are read in passes, and
+ * A stored value is safe if the input's last value for its series and timestamp is the same. So an
+ * import can be repeated even if its own rows replace each other. Files are read in passes, and
  * each pass that is not needed is skipped:
  *
  *     SURVEY    finds the time range of each table. Mostly the site has no rows there.
  *     COMPARE   compares batches of rows with the site. Each difference is a *suspect*.
- *     CONFIRM   clears the suspects whose stored value occurs in another batch.
+ *     CONFIRM   clears the suspects whose stored value is the last one of a later batch.
  *     STORE     releases the rows to the sink.
  *
  * If the suspects fill their table, COMPARE and CONFIRM take turns. A pipe has only STORE, in which
  * each batch is compared before it is released. A difference then ends the import, and the earlier
- * batches stay. A value that another client writes after the comparison is not noticed.
+ * batches stay. Only if later rows may replace earlier ones, the values that differ are *withheld*
+ * instead, until the pipe ends or the suspects fill their table.
+ *
+ * In STORE, a doubtful row (intake.h) is always compared, and so meets the import's own rows. A
+ * value that another client writes after the comparison is not noticed.
  *
  * Errors    ERR_CANCELED: the import is refused. Unless `differences` and `refusal` are set,
  *           err_detail() says why.
@@ -42,6 +46,8 @@ struct cli_guard {
     uint64_t scope;     /* The number of the destination. */
     const char *name;   /* Of the input. */
     bool is_pipe;       /* The input has had no earlier pass. */
+    bool was_empty;     /* The destination has only rows of this import. */
+    bool may_withhold;  /* The input is a pipe whose rows may replace each other. */
 
     /* Read by the caller. */
     enum cli_guard_pass pass;
@@ -51,8 +57,10 @@ struct cli_guard {
     uint64_t differences;              /* After a refusal: their number, at least. */
 
     /* Private. */
-    bool has_overlap; /* The survey has found stored rows in its ranges, or has missed a part. */
-    uint64_t rows;    /* Those of this pass so far. */
+    bool has_overlap;  /* The survey has found stored rows in its ranges, or has missed a part. */
+    bool has_doubtful; /* The batch has such a row. */
+    struct line kept;  /* A row without its withheld values. */
+    uint64_t rows;     /* Those of this pass so far. */
     uint64_t first_row, end_row; /* The numbers of the rows that the last COMPARE has covered. */
     uint64_t described_row, described_key; /* Of the difference in `refusal`. */
     uint64_t wanted_key;                   /* A suspect that needs only its description, or 0. */
@@ -80,6 +88,9 @@ MUST_CHECK enum err cli_guard_row(struct cli_guard *guard, const struct line *ro
 
 /** Deal with all that was expected or taken so far. */
 MUST_CHECK enum err cli_guard_flush(struct cli_guard *guard);
+
+/** The same at the end of an input, where withheld values refuse the import. */
+MUST_CHECK enum err cli_guard_end(struct cli_guard *guard);
 
 /** After the flush that ends a pass before STORE, go to the next pass. */
 MUST_CHECK enum err cli_guard_advance(struct cli_guard *guard);

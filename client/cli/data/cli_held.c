@@ -24,7 +24,7 @@ enum {
 };
 
 struct cli_held_series {
-    struct cli_vacancy_range range; /* Of its cells that are not exempt. */
+    struct cli_vacancy_range range; /* Of its cells. */
     uint32_t last_cell;             /* The start of a list of those. */
     uint32_t table_size;            /* Of its table key. */
 };
@@ -40,7 +40,7 @@ struct cli_held_cell {
     const char *text;
     uint32_t row;
     uint32_t previous; /* The previous one in the list of its series, or NONE. */
-    uint32_t same;     /* Another cell of the same place, or NONE. */
+    uint32_t last;     /* In the first cell of a place: the last one. */
     enum field_type type;
 };
 
@@ -101,7 +101,7 @@ static bool add_cell(struct cli_held *held, uint32_t series, int64_t time_ns,
     struct cli_held_cell cell = {.place = {time_ns, series, NONE},
                                  .bits = field->bits,
                                  .row = held->row_count,
-                                 .same = NONE,
+                                 .last = held->cell_count,
                                  .type = field->type};
     char name[NAME_SIZE_MAX + 1];
 
@@ -120,12 +120,9 @@ static bool add_cell(struct cli_held *held, uint32_t series, int64_t time_ns,
     if (cell.place.field == NONE ||
         !ARRAY_GROW(held->cells, held->cell_capacity, held->cell_count, 1024))
         return false;
-    if (!held->origins[cell.row].is_exempt) {
-        cell.previous = held->series[series].last_cell;
-        held->series[series].last_cell = held->cell_count;
-        cli_vacancy_widen(&held->series[series].range,
-                          (struct cli_vacancy_range){time_ns, time_ns});
-    }
+    cell.previous = held->series[series].last_cell;
+    held->series[series].last_cell = held->cell_count;
+    cli_vacancy_widen(&held->series[series].range, (struct cli_vacancy_range){time_ns, time_ns});
     held->cells[held->cell_count++] = cell;
     return true;
 }
@@ -246,7 +243,20 @@ static uint32_t find_place(const struct cli_held *held, const struct place *plac
                           key_hash(place, sizeof *place));
 }
 
-static enum err index_places(struct cli_held *held)
+/* Tell the sink if a cell would replace another value. */
+static enum err compare_cell(struct cli_held *held, const struct cli_held_cell *cell,
+                             struct line_field other, const struct cli_held_sink *sink)
+{
+    struct line_field field = field_of(held, cell);
+
+    if (cli_held_hash(&field) == cli_held_hash(&other))
+        return ERR_OK;
+    make_row(held, cell, 1);
+    return sink->differs(
+        sink->ctx, &(struct cli_held_difference){&held->row, &held->origins[cell->row], other});
+}
+
+static enum err index_places(struct cli_held *held, const struct cli_held_sink *sink)
 {
     enum err err = key_index_reserve(&held->places, held->cell_count);
 
@@ -257,16 +267,17 @@ static enum err index_places(struct cli_held *held)
         if (first == KEY_INDEX_NONE) {
             key_index_add(&held->places, key_hash(&cell->place, sizeof cell->place), at);
         } else {
-            cell->same = held->cells[first].same;
-            held->cells[first].same = at;
+            held->cells[first].last = at;
+            if (held->origins[cell->row].is_doubtful)
+                err = compare_cell(held, cell, field_of(held, &held->cells[first]), sink);
         }
     }
     return err;
 }
 
-static bool is_nan(const struct line_field *field)
+static bool is_nan(enum field_type type, uint64_t bits)
 {
-    return field->type == FIELD_FLOAT && isnan(float_from_bits(field->bits));
+    return type == FIELD_FLOAT && isnan(float_from_bits(bits));
 }
 
 static enum err compare_place(struct group *group, const struct place *place,
@@ -274,29 +285,20 @@ static enum err compare_place(struct group *group, const struct place *place,
 {
     struct cli_held *held = group->held;
     struct line_field stored = {.type = (enum field_type)value->type, .bits = value->as.u};
-    uint32_t culprit = NONE;
+    uint32_t first = find_place(held, place);
+    struct cli_held_cell *cell;
 
+    if (first == KEY_INDEX_NONE)
+        return ERR_OK;
     if (stored.type == FIELD_BOOL)
         stored.bits = value->as.b != 0;
     if (stored.type == FIELD_STRING)
         stored.text = (struct slice){value->as.s.data, value->as.s.size};
-    for (uint32_t at = find_place(held, place); at != NONE; at = held->cells[at].same) {
-        struct cli_held_cell *cell = &held->cells[at];
-        struct line_field field = field_of(held, cell);
-
-        if (held->origins[cell->row].has_vague_nan && is_nan(&field) && is_nan(&stored))
-            cell->bits = field.bits = stored.bits;
-        if (cli_held_hash(&field) == cli_held_hash(&stored))
-            return ERR_OK;
-        if (!held->origins[cell->row].is_exempt && at < culprit)
-            culprit = at;
-    }
-    if (culprit == NONE)
-        return ERR_OK;
-    make_row(held, &held->cells[culprit], 1);
-    return group->sink->differs(group->sink->ctx,
-                                &(struct cli_held_difference){
-                                    &held->row, &held->origins[held->cells[culprit].row], stored});
+    cell = &held->cells[held->cells[first].last];
+    if (held->origins[cell->row].has_vague_nan && is_nan(cell->type, cell->bits) &&
+        is_nan(stored.type, stored.bits))
+        cell->bits = stored.bits;
+    return compare_cell(held, cell, stored, group->sink);
 }
 
 /* The columns are the time, the tags and the fields, in that order. */
@@ -510,7 +512,7 @@ enum err cli_held_compare(struct cli_held *held, struct millrace *m, uint32_t ti
     group.named = calloc(held->field_names.count + 1, sizeof *group.named);
     if (order == NULL || group.named == NULL)
         err = err_set(ERR_NO_MEMORY, "the series that await a comparison");
-    else if ((err = index_places(held)) == ERR_OK)
+    else if ((err = index_places(held, sink)) == ERR_OK)
         err = scan_groups(&group, order, m, timeout_ms);
     for (uint32_t i = 0; i < CONDITIONS_MAX; i++)
         bytes_fini(&group.conditions[i].pattern);

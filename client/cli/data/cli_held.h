@@ -21,13 +21,14 @@ struct cli_held_origin {
     uint64_t number;    /* It grows from row to row. */
     bool any_bytes;     /* Its texts need not be UTF-8. */
     bool continues;     /* It has the series of the row with the previous number. */
-    bool is_exempt;     /* Its values may differ from the stored ones. */
+    bool is_doubtful;   /* It may replace a row of the same import, which it must not. */
     bool has_vague_nan; /* Its NaNs equal any stored NaN, and take over the bits of that. */
 };
 
-/** A stored value that no cell of its place has. All is borrowed during the callback. */
+/** A stored value that the last cell of its place does not have, or an earlier cell that a doubtful
+ * one would replace. All is borrowed during the callback. */
 struct cli_held_difference {
-    const struct line *row; /* The first cell of the place that is not exempt, as a row. */
+    const struct line *row; /* The cell that differs, as a row. */
     const struct cli_held_origin *origin;
     struct line_field stored;
 };

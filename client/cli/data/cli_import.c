@@ -34,7 +34,7 @@ static const char usage[] =
     "  --precision UNIT        unit of numeric timestamps: ns, us, ms, s, m, h (default: ns for\n"
     "                          lp; otherwise the unit that yields a year from 1990 to "
     "2099)\n" CLI_STORE_ENCODING_HELP
-    "  --replace               overwrite stored values that differ from those of the input\n"
+    "  --replace               overwrite values that are stored, or in earlier lines of an export\n"
     "  --dry-run               print what was understood, and store nothing\n"
     "  --timeout DURATION      fail after this long without a response (default: 120s)\n"
     "  --json                  print the summary as JSON on standard output\n"
@@ -216,6 +216,7 @@ int cli_import(int argc, char **argv)
     int code = cli_option_parse("import", usage, options, &argc, &argv);
 
     store.read.has_local_zone = !zone_local_is_utc();
+    store.read.checks_doubtful = !store.read.replaces && !store.dry_run;
     store.read.omitted = omitted.items;
     store.read.omitted_count = omitted.count;
     store.by_name = !cli_option_given("format ");

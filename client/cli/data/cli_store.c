@@ -1,7 +1,7 @@
 #include "client/cli/data/cli_store.h"
 
+#include <errno.h>
 #include <inttypes.h>
-#include <pthread.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
@@ -12,6 +12,7 @@
 #include "client/cli/data/cli_dump.h"
 #include "client/cli/data/cli_guard.h"
 #include "client/cli/data/cli_input.h"
+#include "client/cli/data/cli_refusals.h"
 #include "client/cli/data/cli_understood.h"
 #include "client/cli/output/cli_file.h"
 #include "client/cli/read/dump.h"
@@ -37,12 +38,6 @@ enum {
     FIRST_LINE_MAX = 4096, /* Bytes that are enough to recognize the file of a logger. */
     BAD_NAMED_MAX = 10,
     NOTES_MAX = 30,
-};
-
-/* Rows that the site rejected for the same reason. */
-struct refusal {
-    uint64_t rows;
-    char text[ERR_DETAIL_MAX]; /* The message of the first rejection. */
 };
 
 struct store_run {
@@ -76,12 +71,11 @@ struct store_run {
     struct lines lines;     /* For line protocol. */
     struct dump dump;
     struct promtool promtool;
-    bool doubted; /* The user was told that its precision looks wrong. */
+    bool is_dump;        /* It has named a context, so it is a dump of InfluxDB. */
+    int64_t previous_ns; /* The timestamp of the previous line, or 0. */
+    bool doubted;        /* The user was told that its precision looks wrong. */
 
-    /* Written by the client library's thread, under `mutex`. */
-    pthread_mutex_t mutex;
-    struct refusal refusals[ERR_COUNT];
-    bool hopeless; /* The error does not concern just one row, so all others would fail too. */
+    struct cli_refusals *refusals; /* Owned. */
 };
 
 /* The earlier passes report nothing but what stops the import. */
@@ -92,34 +86,9 @@ static bool is_storing(const struct store_run *run)
 
 /* ---- Responses ---- */
 
-static bool is_rows_own_fault(enum millrace_code code)
-{
-    return code == MILLRACE_TOO_OLD || code == MILLRACE_LIMIT || code == MILLRACE_TYPE_CONFLICT ||
-           code == MILLRACE_INVALID || code == MILLRACE_TOO_LARGE;
-}
-
-static void on_ack(void *ctx, const struct millrace_ack *ack)
-{
-    struct store_run *run = ctx;
-
-    if (ack->code == MILLRACE_OK || (int)ack->code >= ERR_COUNT)
-        return;
-    pthread_mutex_lock(&run->mutex);
-    if (run->refusals[ack->code].rows == 0)
-        (void)snprintf(run->refusals[ack->code].text, ERR_DETAIL_MAX, "%s", ack->text);
-    run->refusals[ack->code].rows += ack->rows;
-    run->hopeless |= !is_rows_own_fault(ack->code);
-    pthread_mutex_unlock(&run->mutex);
-}
-
 static bool is_hopeless(struct store_run *run)
 {
-    bool hopeless;
-
-    pthread_mutex_lock(&run->mutex);
-    hopeless = run->hopeless;
-    pthread_mutex_unlock(&run->mutex);
-    return hopeless;
+    return cli_refusals_are_hopeless(run->refusals);
 }
 
 static void name_bad(void *ctx, uint64_t line)
@@ -231,12 +200,29 @@ static enum err parse_line(struct store_run *run, struct slice *head, bool *ret_
     return err;
 }
 
+/* A text that was cut within a line often ends with a valid one, whose timestamp is gone or has
+ * lost digits. */
+static enum err check_end(struct store_run *run, const struct line *line)
+{
+    const struct line_parser *parser = &run->lines.parser;
+    int64_t before_ns = run->previous_ns;
+
+    run->previous_ns = line->has_time ? line->time_ns : 0;
+    if (parser->at < parser->end || parser->at[-1] == '\n' || before_ns <= 0 ||
+        run->previous_ns > before_ns / 5)
+        return ERR_OK;
+    return err_set(ERR_INVALID,
+                   "the last line has no line ending, and its timestamp is missing or short, so "
+                   "the input may be truncated; if it is complete, add the line ending");
+}
+
 /* As lines_write(), but through the intake. */
 static enum err import_lines(struct store_run *run, struct slice text, bool more, size_t *ret_used)
 {
     struct line_parser *parser = &run->lines.parser;
     struct line *line = run->lines.line;
-    struct intake_typed typed = {line, .any_bytes = run->encoding == ENCODING_BYTES};
+    struct intake_typed typed = {line, .any_bytes = run->encoding == ENCODING_BYTES,
+                                 .may_replace = run->is_dump};
     struct slice head = {0};
     enum err err = ERR_OK;
 
@@ -245,6 +231,8 @@ static enum err import_lines(struct store_run *run, struct slice text, bool more
     parser->more = more;
     parser->encoding = run->encoding;
     while (err == ERR_OK && (err = parse_line(run, &head, &typed.continues)) != ERR_END) {
+        if (err == ERR_OK)
+            err = check_end(run, line);
         if (err == ERR_OK && !line->has_time && !is_storing(run))
             line->time_ns = stamps_reserve(clk_wall_ns(), 1);
         else if (err == ERR_OK)
@@ -366,14 +354,16 @@ static bool was_empty(const struct store_run *run, uint64_t scope)
 static enum err aim(struct store_run *run, const char *target, uint64_t scope, bool is_missing)
 {
     enum err err = is_missing ? ERR_OK : switch_target(run, target);
-    bool is_unguarded = is_missing || run->read.replaces || was_empty(run, scope);
+    bool is_unguarded = is_missing || run->read.replaces;
 
     if (is_missing && !was_empty(run, scope))
         bytes_put_u64(&run->empty_scopes, scope);
     run->is_target_missing = is_missing;
     run->guard.m = is_unguarded ? NULL : run->m;
+    run->guard.was_empty = was_empty(run, scope);
+    run->guard.may_withhold = run->is_dump && run->read.is_pipe;
     run->guard.scope = scope;
-    run->survey_sink.expect = is_unguarded ? NULL : expect_rows;
+    run->survey_sink.expect = is_unguarded || run->guard.was_empty ? NULL : expect_rows;
     intake_set_scope(run->intake, scope);
     return err;
 }
@@ -411,6 +401,7 @@ static enum err on_select(void *ctx, const struct dump_policy *policy)
              "them apart");
     if (err != ERR_OK || !run->options->is_import)
         return err;
+    run->is_dump = true;
     /* These surveys only count types, and need nothing of the site. */
     if (run->step != INTAKE_STORE && (run->read.is_pipe || run->read.replaces)) {
         intake_set_scope(run->intake, scope);
@@ -443,13 +434,16 @@ static enum err fetch_tags(void *ctx, struct slice table, struct bytes *out)
     struct store_run *run = ctx;
     enum err err = cli_columns_tags(run->m, run->connect.timeout_ms, table, out);
 
-    if (err != ERR_DENIED || (run->read.replaces && run->read.tags != NULL))
-        return err == ERR_DENIED ? ERR_OK : err;
-    return err_set(
-        ERR_CANCELED,
-        "this client may not read the database, so the import can check neither the "
-        "table's tags nor its stored values: give the client the role reader too, or "
-        "name all tag columns with --tags (--tags '' if there is none) and add --replace");
+    if (err != ERR_DENIED)
+        return err;
+    run->read.is_blind = true;
+    run->read.keeps_last = false;
+    if (run->read.replaces && run->read.tags != NULL)
+        return ERR_OK;
+    return err_set(ERR_CANCELED,
+                   "this client may not read the database, so the import can check neither tags "
+                   "nor stored values: check --db, give the client the role reader for it, or add "
+                   "--replace and name all tag columns with --tags (--tags '' if there is none)");
 }
 
 static enum err look_up_types(void *ctx, struct line *row, bool any_bytes)
@@ -495,15 +489,13 @@ static enum err store_row(void *ctx, const struct line *row, const struct cli_he
     return err;
 }
 
-/* Only a pipe meets its own earlier rows in the site. */
 static enum err guard_row(void *ctx, const struct line *row, bool any_bytes)
 {
     struct store_run *run = ctx;
     struct cli_held_origin origin = {.line = intake_line(run->intake),
                                      .any_bytes = any_bytes,
                                      .continues = intake_continues(run->intake),
-                                     .is_exempt =
-                                         run->read.is_pipe && intake_is_repeat(run->intake),
+                                     .is_doubtful = intake_is_doubtful(run->intake),
                                      .has_vague_nan = run->is_promtool};
 
     return cli_guard_row(&run->guard, row, origin);
@@ -565,7 +557,8 @@ static enum err begin_text(struct store_run *run)
     run->lines.ctx = run;
     run->promtool = (struct promtool){.unit_ns = run->read.unit_ns};
     run->encoding = run->read.encoding;
-    run->doubted = false;
+    run->doubted = run->is_dump = false;
+    run->previous_ns = 0;
     return err == ERR_OK ? aim(run, "", 0, false) : err;
 }
 
@@ -585,7 +578,8 @@ static enum err read_survey(struct source *source, struct bytes *text)
 }
 
 /* Read the start of the file, and correct the format that its name or the default has given. */
-static enum err detect_format(struct store_run *run, struct source *source, struct bytes *text)
+static void detect_format(struct store_run *run, struct source *source, struct bytes *text,
+                          struct err_note *ret_read)
 {
     bool detects = run->options->by_name && run->read.table == NULL;
     enum err err = ERR_OK;
@@ -597,11 +591,11 @@ static enum err detect_format(struct store_run *run, struct source *source, stru
         run->format = CLI_ROW_CSV;
     if (err == ERR_OK && run->options->is_import)
         err = read_survey(source, text);
+    err_save(ret_read, err);
     run->is_promtool =
         run->options->is_promtool || (detects && promtool_detect(&run->promtool, bytes_text(text)));
     if (run->is_promtool || (detects && begins_with_line(run, bytes_text(text))))
         run->format = CLI_ROW_LINE;
-    return err;
 }
 
 static int check_options(const struct store_run *run)
@@ -623,7 +617,9 @@ static int survey_text(struct store_run *run, struct source *source, struct byte
 {
     enum err err = ERR_OK;
 
-    run->step = run->previewed < PREVIEW_SIZE ? INTAKE_CHECK : INTAKE_COUNT;
+    run->step = run->previewed < PREVIEW_SIZE || (run->format == CLI_ROW_LINE && run->bytes == 0)
+                    ? INTAKE_CHECK
+                    : INTAKE_COUNT;
     run->previewed += text->size;
     while (err == ERR_OK && (read == ERR_OK || read == ERR_END)) {
         size_t used = 0;
@@ -648,13 +644,15 @@ static int survey_text(struct store_run *run, struct source *source, struct byte
 }
 
 /* A pipe cannot be surveyed to its end, so the lines at its start decide the types. Their errors
- * will come again. */
+ * will come again, so only a conflict among them ends the import here. */
 static enum err survey_start(struct store_run *run, struct slice text, bool more)
 {
-    run->step = INTAKE_COUNT;
-    (void)feed(run, text, more, &(size_t){0});
+    enum err err;
+
+    run->step = INTAKE_CHECK;
+    err = feed(run, text, more, &(size_t){0});
     run->step = INTAKE_STORE;
-    return begin_text(run);
+    return err == ERR_CANCELED ? err : begin_text(run);
 }
 
 /* A pipe may stay open for days, so rows must not wait for a full batch. */
@@ -701,7 +699,7 @@ static int read_source(struct store_run *run, struct source *source)
     enum err err;
     int code;
 
-    err_save(&read, detect_format(run, source, &text));
+    detect_format(run, source, &text, &read);
     intake_begin(run->intake, run->format == CLI_ROW_JSONL);
     code = cli_input_check_start(bytes_text(&text)) == ERR_OK ? check_options(run)
                                                               : fail(run, ERR_CORRUPT);
@@ -709,7 +707,7 @@ static int read_source(struct store_run *run, struct source *source)
         code = survey_text(run, source, &text, read.code);
     else if (code == CLI_OK)
         code = read_text(run, source, &text, &read);
-    if ((code == CLI_OK || code == CLI_FAILED) && (err = cli_guard_flush(&run->guard)) != ERR_OK)
+    if ((code == CLI_OK || code == CLI_FAILED) && (err = cli_guard_end(&run->guard)) != ERR_OK)
         code = fail(run, err);
     run->bytes += source_bytes(source);
     bytes_fini(&text);
@@ -745,26 +743,6 @@ static int read_named(struct store_run *run, const char *name)
 }
 
 /* ---- The summary --------------------------------------------------------------------------- */
-
-static int name_refusals(struct store_run *run, int code)
-{
-    for (size_t i = 0; i < ERR_COUNT; i++) {
-        const struct refusal *refusal = &run->refusals[i];
-        const char *failed = refusal->rows == 1 ? "was not stored" : "were not stored";
-
-        if (refusal->rows == 0)
-            continue;
-        cli_error(run->options->command, 0, "%s %s: %s", plural(refusal->rows, "row").text,
-                  i == MILLRACE_TIMEOUT ? "may or may not be stored" : failed, refusal->text);
-        if (code == CLI_OK)
-            code = i == MILLRACE_UNAVAILABLE ? CLI_UNREACHABLE : CLI_FAILED;
-    }
-    if (run->hopeless)
-        cli_error(run->options->command, 0,
-                  "the remaining input was not read; repeating the command creates no duplicates "
-                  "if the rows have timestamps");
-    return code;
-}
 
 static uint64_t subtract(uint64_t from, uint64_t count)
 {
@@ -829,7 +807,7 @@ static int finish(struct store_run *run, int code)
                   run->lost > BAD_NAMED_MAX ? "; the first ones are listed above" : "");
     if (flushed != MILLRACE_OK && counts.rows_failed == 0 && code == CLI_OK)
         code = cli_failed(options->command, run->m, flushed);
-    code = name_refusals(run, code);
+    code = cli_refusals_print(run->refusals, options->command, code);
     return code == CLI_OK && run->bad + run->lost > 0 ? CLI_FAILED : code;
 }
 
@@ -876,6 +854,10 @@ static int store_all(struct store_run *run, char **names, int count)
     bool is_last = false;
     int code = CLI_OK;
 
+    for (int i = 0; i < count; i++)
+        if (strcmp(names[i], "-") != 0 && access(names[i], R_OK) != 0)
+            return cli_error(run->options->command, CLI_FAILED, "%s: %s", names[i],
+                             strerror(errno));
     if (!run->options->has_encoding)
         run->read.encoding = run->m->encoding;
     run->started_ns = clk_now_ns();
@@ -901,10 +883,11 @@ int cli_store(const struct cli_store_options *options, char **names, int count)
     struct store_run *run = calloc(1, sizeof *run);
     int code;
 
-    if (run == NULL)
+    if (run == NULL || (run->refusals = cli_refusals_new()) == NULL) {
+        free(run);
         return cli_error(options->command, CLI_FAILED, "out of memory");
+    }
     run->options = options;
-    pthread_mutex_init(&run->mutex, NULL);
     run->read = options->read;
     run->sink = (struct intake_sink){.ctx = run,
                                      .tags = fetch_tags,
@@ -921,8 +904,8 @@ int cli_store(const struct cli_store_options *options, char **names, int count)
     run->guard.timeout_ms = options->connect.timeout_ms;
     run->destinations.rename = options->connect.database;
     run->connect = options->connect;
-    run->connect.on_ack = on_ack;
-    run->connect.ctx = run;
+    run->connect.on_ack = cli_refusals_on_ack;
+    run->connect.ctx = run->refusals;
     code = cli_open(options->command, &run->connect, &run->m);
     if (code == CLI_OK) {
         code = count > 0 ? store_all(run, names, count) : store_all(run, standard_input, 1);
@@ -935,7 +918,7 @@ int cli_store(const struct cli_store_options *options, char **names, int count)
     bytes_fini(&run->empty_scopes);
     dump_reset(&run->dump);
     lines_fini(&run->lines);
-    pthread_mutex_destroy(&run->mutex);
+    cli_refusals_free(run->refusals);
     free(run);
     return code;
 }

@@ -242,7 +242,7 @@ enum err draft_begin(struct draft *draft, struct slice table, bool ours)
     draft->text_size = 0;
     bytes_clear(&draft->rest);
     draft->ours = ours;
-    draft->may_replace = draft->continues = draft->keeps_own_tags = false;
+    draft->may_replace = draft->states_tags = draft->continues = draft->keeps_own_tags = false;
     draft->any_bytes = draft->options->encoding == ENCODING_BYTES;
     draft->has_table_tags = false;
     err = known_reserve(&draft->known);
@@ -933,6 +933,13 @@ static enum err add_typed(struct draft *draft, const struct line_field *field)
         at = draft->row.field_count++;
     while (column->piece == draft->piece && draft->slots[at].column != column)
         at++;
+    if (column->piece == draft->piece && !draft->may_replace && !draft->options->replaces &&
+        (field->type == FIELD_STRING ? !slice_equal(draft->row.fields[at].text, field->text)
+                                     : draft->row.fields[at].bits != field->bits)) {
+        (void)err_set(ERR_INVALID, "the row has \"%s\" twice, so its first value is not stored",
+                      quote(field->name).text);
+        draft_lose(draft);
+    }
     column->piece = draft->piece;
     draft->row.fields[at] = (struct line_field){
         .name = field->name,
@@ -957,7 +964,8 @@ enum err draft_typed_row(struct draft *draft, const struct intake_typed *typed)
         for (uint32_t i = 0; i < row->tag_count && err == ERR_OK && !draft->only_counts; i++)
             err = draft_tag(draft, row->tags[i].name, row->tags[i].value);
     }
-    draft->may_replace = true;
+    draft->states_tags = true;
+    draft->may_replace = typed->may_replace;
     draft->any_bytes = typed->any_bytes;
     draft->row.has_time = row->has_time;
     draft->row.time_ns = row->time_ns;

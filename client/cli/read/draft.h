@@ -175,10 +175,11 @@ struct draft {
 
     /* The state of the row. */
     bool ours;           /* It has the form of our exports. */
+    bool states_tags;    /* Its format marks its tags, so none of them can be missing. */
     bool may_replace;    /* By its format, it replaces an earlier row of its file. */
     bool continues;      /* It is typed, and has kept the table and the tags of the previous row. */
     bool can_continue;   /* It is typed, and has met no error. */
-    bool is_repeat;      /* Each of its values has met one of an earlier row. */
+    bool is_doubtful;    /* It must replace no earlier row, and one may have been forgotten. */
     bool keeps_own_tags; /* A tag of its own wins over --tag. */
     bool any_bytes;      /* Its texts need not be UTF-8. */
     bool has_table_tags; /* The tags of its table have been fetched. */
@@ -281,7 +282,7 @@ MUST_CHECK enum err draft_column_if_tag(struct draft *draft, struct slice name, 
 MUST_CHECK enum err draft_end(struct draft *draft);
 
 /** Do all steps for a row whose format states its types. A value that does not fit its field spills
- * as any other. If the row has a field twice, the later one counts. */
+ * as any other. If the row has a field twice, the later one counts, and the earlier is reported. */
 MUST_CHECK enum err draft_typed_row(struct draft *draft, const struct intake_typed *typed);
 
 #endif

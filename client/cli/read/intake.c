@@ -220,7 +220,6 @@ const struct intake_summary *intake_summary(struct intake *intake)
     struct draft *draft = &intake->draft;
 
     draft->summary.known = &draft->known;
-    draft->summary.is_partial = draft->repeats.is_partial || draft->known.forgotten > 0;
     return &draft->summary;
 }
 
@@ -496,9 +495,9 @@ uint64_t intake_line(const struct intake *intake)
     return intake->draft.line;
 }
 
-bool intake_is_repeat(const struct intake *intake)
+bool intake_is_doubtful(const struct intake *intake)
 {
-    return intake->draft.is_repeat;
+    return intake->draft.is_doubtful;
 }
 
 bool intake_continues(const struct intake *intake)

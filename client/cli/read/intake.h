@@ -18,7 +18,7 @@
  * One intake reads all texts of an import, so it notices rows that replace those of another text.
  * What it has understood is in its summary; notes are for what it skips or doubts.
  *
- * Memory    A few times the longest record, and at most 96 MiB about columns and recent rows.
+ * Memory    A few times the longest record, and at most 112 MiB about columns and recent rows.
  * Thread    The caller's.
  */
 #ifndef CLIENT_CLI_READ_INTAKE_H
@@ -45,8 +45,10 @@ struct intake_options {
     const char *table;       /* For rows that do not name theirs. */
     const char *const *tags; /* Names of columns that are tags; there may be none. */
     size_t tag_count;
-    bool keeps_last;             /* Rows may replace each other. */
-    bool replaces;               /* Rows may replace stored ones, and those of earlier exports. */
+    bool keeps_last; /* Rows may replace each other. */
+    bool replaces;   /* Rows may replace stored ones, and each other if their tags are stated. */
+    bool is_blind; /* The table's tags cannot be read, so --tags '' only says that there is none. */
+    bool checks_doubtful;        /* The sink compares such rows with the stored ones. */
     const struct tag *constants; /* Tags for every row. */
     size_t constant_count;
     /* Columns are given by their names, or in CSV by their numbers from 1. */
@@ -160,6 +162,7 @@ struct intake_typed {
     /* The previous call had the same step, table and tags, whose texts are still in place. A dump
      * has long runs of such rows. */
     bool continues;
+    bool may_replace;    /* It replaces an earlier row of its text, as in a dump of InfluxDB. */
     bool keeps_own_tags; /* --tag adds only those that the row lacks, as Prometheus does. */
 };
 
@@ -171,9 +174,10 @@ MUST_CHECK enum err intake_take(struct intake *intake, enum intake_step step,
  * different destinations share neither types nor series. */
 void intake_set_scope(struct intake *intake, uint64_t scope);
 
-/** For the sink: the line of the row, and whether each of its values has met an earlier one. */
+/** For the sink: the line of the row, and whether it is *doubtful*: it must replace no earlier row,
+ * but could not be compared with all of them. */
 uint64_t intake_line(const struct intake *intake);
-bool intake_is_repeat(const struct intake *intake);
+bool intake_is_doubtful(const struct intake *intake);
 /** For the sink: whether it has taken a row of the same series in its previous call. */
 bool intake_continues(const struct intake *intake);
 

@@ -555,7 +555,7 @@ static enum err read_nested(struct json_row *rows, struct draft *draft)
     if (err == ERR_OK)
         err = draft_begin(draft, table, ours);
     draft->any_bytes |= rows->json.as_bytes;
-    draft->may_replace = ours; /* Overlapping exports are how overwrites travel as files. */
+    draft->states_tags = ours;
     bytes_clear(&rows->nested);
     if (err == ERR_OK)
         err = take_time(rows, draft, 0, 0);

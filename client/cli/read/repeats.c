@@ -6,6 +6,8 @@ enum { BITS_MIN = 10, BITS_MAX = 20, GROUP = 8, TURN_BITS = 16, SAMPLE_MAX = 1 <
 /* The low bits of a key. Four groups of a row differ only in these, so they are neighbors. */
 enum { NEIGHBOR_BITS = 2, NEIGHBOR_MASK = (1 << NEIGHBOR_BITS) - 1 };
 
+enum { RANGE_BITS = 19, RANGE_MASK = (1 << RANGE_BITS) - 1 };
+
 #define MULTIPLIER UINT64_C(0x9e3779b97f4a7c15)
 
 /* The values of one row in one group of fields. Entries with equal keys share no `live` bit. */
@@ -17,6 +19,12 @@ struct repeats_entry {
     uint8_t fields, live;   /* A bit for each field that the row had, and that it still has. */
 };
 
+/* Timestamps are counted from the lowest one up, and from the highest one down, so that a zeroed
+ * range is empty. */
+struct repeats_range {
+    uint64_t up_max, down_max;
+};
+
 struct group {
     uint64_t number;
     unsigned fields;
@@ -26,6 +34,7 @@ struct group {
 void repeats_clear(struct repeats *repeats)
 {
     free(repeats->entries);
+    free(repeats->ranges);
     *repeats = (struct repeats){0};
 }
 
@@ -103,8 +112,6 @@ static void thin(struct repeats *repeats)
             place(repeats, &entry);
     }
     repeats->has_forgotten = true;
-    repeats->gap_min_ns = repeats->min_ns;
-    repeats->gap_max_ns = repeats->max_ns;
 }
 
 /* ---- Rows ---------------------------------------------------------------------------------- */
@@ -202,18 +209,32 @@ static enum err reserve(struct repeats *repeats)
     return ERR_OK;
 }
 
+/* Widen a range to a timestamp. Returns whether it had that already. */
+static bool widen(struct repeats_range *range, int64_t time_ns)
+{
+    uint64_t up = (uint64_t)time_ns ^ UINT64_C(1) << 63;
+    bool is_within = up <= range->up_max && ~up <= range->down_max;
+
+    range->up_max = up > range->up_max ? up : range->up_max;
+    range->down_max = ~up > range->down_max ? ~up : range->down_max;
+    return is_within;
+}
+
 enum err repeats_add(struct repeats *repeats, const struct line *row,
                      const struct repeats_value *values, uint64_t line,
                      struct repeats_result *ret_result)
 {
     struct repeats_result result = {0};
 
-    if (repeats->added == 0 || row->time_ns < repeats->min_ns)
-        repeats->min_ns = row->time_ns;
-    if (repeats->added == 0 || row->time_ns > repeats->max_ns)
-        repeats->max_ns = row->time_ns;
-    repeats->is_partial |= repeats->has_forgotten && row->time_ns >= repeats->gap_min_ns &&
-                           row->time_ns < repeats->gap_max_ns;
+    if (repeats->ranges == NULL)
+        repeats->ranges = calloc(RANGE_MASK + 1, sizeof *repeats->ranges);
+    if (repeats->ranges == NULL)
+        return err_set(ERR_NO_MEMORY, "the time ranges of series");
+    /* Each series has two places, since both are rarely shared. */
+    result.is_within =
+        widen(&repeats->ranges[repeats->series_hash >> (64 - RANGE_BITS)], row->time_ns);
+    result.is_within &=
+        widen(&repeats->ranges[repeats->series_hash >> RANGE_BITS & RANGE_MASK], row->time_ns);
     for (uint32_t i = 0; i < row->field_count;) {
         struct group group = {.number = values[i].column / GROUP};
         enum err err = reserve(repeats);

@@ -9,7 +9,10 @@
  * even sample of the older ones are kept. Neighboring repeats are then still found, and so is a
  * second series with the timestamps of the first, however long that is.
  *
- * Memory    Up to 32 MiB, and 8 MiB more while it grows.
+ * The range of each series' timestamps is never forgotten, so a row outside of it is known to be
+ * new. Series share the places for these ranges, which can only make one seem wider.
+ *
+ * Memory    Up to 40 MiB, and 8 MiB more while it grows.
  * Thread    The caller's.
  */
 #ifndef CLIENT_CLI_READ_REPEATS_H
@@ -24,13 +27,11 @@ struct repeats {
     struct repeats_entry *entries; /* Owned. There are 2^bits. */
     unsigned bits;
     uint32_t used;
-    uint64_t added;                 /* Entries so far, including the forgotten ones. */
-    int64_t min_ns, max_ns;         /* The range of all timestamps. */
-    int64_t gap_min_ns, gap_max_ns; /* That range when entries were last forgotten. */
-    uint64_t series_hash;           /* Of the row that has begun. */
-    uint64_t row_hash;              /* Of the series and the timestamp of the row that has begun. */
+    uint64_t added;               /* Entries so far, including the forgotten ones. */
+    struct repeats_range *ranges; /* Owned. */
+    uint64_t series_hash;         /* Of the row that has begun. */
+    uint64_t row_hash;            /* Of the series and the timestamp of the row that has begun. */
     bool has_forgotten;
-    bool is_partial; /* A row has come whose predecessor may have been forgotten. */
 };
 
 struct repeats_value {
@@ -42,6 +43,7 @@ struct repeats_value {
 struct repeats_result {
     uint32_t changed, same; /* Values that met another value, and an equal one. */
     uint64_t line;          /* The line of a changed one's predecessor. */
+    bool is_within; /* The row may lie within the range of its series' earlier timestamps. */
 };
 
 /** Forget all rows, and free the memory. */

@@ -204,6 +204,8 @@ def test_an_import_needs_a_reader_unless_it_may_replace(site, tmp_path):
             result = load(text, *form, *options)
             assert result.returncode == 2 and "the role reader" in result.stderr, result.stderr
         must(load(text, *form, *needed, "--replace"))
+    result = load("time,v\n1700000000,1\n1700000000,2\n", "--table", "untagged", "--tags", "", "--replace")
+    assert result.returncode == 2 and "would overwrite" in result.stderr, result.stderr
     assert site.admin("export", "--db", "plant", "--table", "pump", "--to", "1700000001s").count("id=7 v=1i") == 1
 
 

@@ -70,7 +70,7 @@ def test_what_is_exported_comes_back_byte_for_byte(cluster, tmp_path, form):
     text, tables = rows(chance, 2000, plain=form == "lp")
     start = tmp_path / "start.jsonl"
     start.write_text(text)
-    result = cluster.run("import", "--db", "odd", str(start))
+    result = cluster.run("import", "--db", "odd", "--replace", str(start))
     assert result.returncode == 0, result.stderr
     for table in tables if form == "csv" else [None]:
         only = ["--table", table] if table else []
@@ -86,7 +86,7 @@ def test_what_is_exported_comes_back_byte_for_byte(cluster, tmp_path, form):
         assert result.returncode == 0, result.stderr
         assert first.read_bytes() == second.read_bytes()
         assert first.stat().st_size > 10000 and not list(tmp_path.glob("*.tmp"))
-        assert cluster.run("import", "--db", "odd", str(start)).returncode == 0
+        assert cluster.run("import", "--db", "odd", "--replace", str(start)).returncode == 0
 
 
 def test_an_export_has_what_was_asked_for(cluster, tmp_path):

@@ -306,9 +306,13 @@ def test_a_dump_whose_rows_replace_each_other_can_be_repeated(site, tmp_path):
     text = part("autogen", "t v=1 1", "t v=5 2") + part("other", "t v=3 1") + part("autogen", "t v=2 1")
     (tmp_path / "a").write_text(text)
     (tmp_path / "b").write_text(part("other", "t v=4 1"))
-    ok(site, "import", data=part("autogen", "t v=1 1"))
-    for _ in range(2):
-        ok(site, "import", tmp_path / "a")
+    for source in "-", tmp_path / "a", "-":
+        ok(site, "import", source, data=text)
+    for changed in text + "t v=9 1\n", part("autogen", "t v=2 1", "t v=9 1"), text.replace("v=5", "v=9"):
+        (tmp_path / "c").write_text(changed)
+        for source in "-", tmp_path / "c":
+            result = site.run("import", source, data=changed)
+            assert result.returncode == 2 and "at least 1 stored value," in result.stderr, result.stderr
     assert "earlier file" in site.run("import", tmp_path / "a", tmp_path / "b").stderr
     (tmp_path / "a").write_text(text.replace("v=5", "v=6") + "t v=7 3\n")
     with open(tmp_path / "a") as redirected:
@@ -322,11 +326,48 @@ def test_an_open_pipe_is_stored_until_a_value_differs(site):
     ok(site, "write", "--db", "open", data="t v=1 1\n")
     with spawn(BIN / "millrace", "import", "--node", site.natives(), "--db", "open", stdin=subprocess.PIPE,
                stderr=subprocess.PIPE, text=True, bufsize=1) as command:
-        for value in 2, 3:
-            command.stdin.write(f"t v={value} 2\n")
-            wait_until(lambda: stored(site, "open")[-1] == f"t v={value} 2", "the row is not stored")
+        for at in 2, 3:
+            command.stdin.write(f"t v={at} {at}\n")
+            wait_until(lambda: len(stored(site, "open")) == at, "the row is not stored")
         said = command.communicate("t v=4 1\n", timeout=TIMEOUT)[1]
-    assert command.returncode == 2 and "line 3: " in said and stored(site, "open") == ["t v=1 1", "t v=3 2"], said
+    assert command.returncode == 2 and "line 3: " in said and stored(site, "open")[0] == "t v=1 1", said
+
+
+@pytest.mark.parametrize("form", ["lp", "jsonl", "prom"])
+def test_joined_files_replace_each_other_only_on_request(site, tmp_path, form):
+    text = "".join(FORMS[form][1](NOON, value) for value in (1.5, 2.5))
+    (tmp_path / "joined").write_text(text)
+    load = "import", "--db", f"joined-{form}", *["--format", form] * (form == "jsonl")
+    for source in "-", tmp_path / "joined":
+        result = site.run(*load, source, data=text)
+        assert result.returncode == 2 and "as line 1" in result.stderr and "0 rows" in result.stderr, result.stderr
+    ok(site, *load, "--replace", data=text)
+    assert fields(site, f"joined-{form}") == ["value=2.5"]
+
+
+def test_a_conflict_with_a_forgotten_row_is_found(site, tmp_path):
+    """The check within an import remembers groups of 8 fields, so each of these rows takes 25 of its entries."""
+    first = "t " + ",".join(f"f{n}=1" for n in range(200))
+    later = "t " + ",".join(f"f{n}=1" for n in range(0, 200, 8))
+    (tmp_path / "a.lp").write_text("".join(f"{later if at else first} {at}\n" for at in (*range(27000), 3))
+                                   + "t f0=2 5\n")
+    result = site.run("import", "--db", "distant", tmp_path / "a.lp")
+    assert result.returncode == 2 and "line 27002: t at" in result.stderr, result.stderr
+    assert json.loads(ok(site, "query", "--db", "distant", "--json", "SELECT max(f0) FROM t").stdout)[0]["max"] == 1
+
+
+@pytest.mark.parametrize("end, code", [("t v=12", 1), ("t v=1 176986080100000000", 1), ("t v=1,v=2 5\n", 1),
+                                       (f"t v=1 {NOON - 1}000000000", 0)])
+def test_a_line_that_has_lost_a_part_fails_the_import(site, end, code):
+    result = site.run("import", "--db", "ends", "--dry-run", data=f"t v=1 {NOON}000000000\n{end}")
+    assert result.returncode == code and ("line 2: " in result.stderr) == bool(code), result.stderr
+
+
+def test_a_file_that_is_cut_or_missing_is_named(site, tmp_path):
+    (tmp_path / "cut.lp.gz").write_bytes(gzip.compress(b"t,a=1 v=1 1\nt,a=1 v=2 2\n", 0)[:-12])
+    assert "No such file" in site.run("import", "--db", "unread", tmp_path / "cut.lp.gz", tmp_path / "no").stderr
+    assert "unread" not in ok(site, "db", "list").stdout
+    assert "gzip: the file is truncated" in site.run("import", "--db", "unread", tmp_path / "cut.lp.gz").stderr
 
 
 @pytest.mark.parametrize("piped", [False, True])

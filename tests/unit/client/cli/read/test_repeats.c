@@ -36,7 +36,7 @@ Test(repeats, agrees_with_a_model_for_any_sets_of_fields)
         cr_assert_eq(repeats_add(&repeats, &row, values, line, &result), ERR_OK);
         cr_assert(result.same == wanted.same && result.changed == wanted.changed);
     }
-    cr_assert_not(repeats.is_partial);
+    cr_assert_not(repeats.has_forgotten);
     repeats_clear(&repeats);
 }
 
@@ -58,14 +58,20 @@ Test(repeats, finds_neighbors_and_a_second_series_when_it_is_full)
     struct repeats repeats = {0};
     uint32_t found = 0;
 
-    for (int64_t i = 0; i < ROWS; i++)
-        found += add(&repeats, i, 1).changed;
-    cr_assert(found == 0 && repeats.has_forgotten && !repeats.is_partial);
+    for (int64_t i = 0; i < ROWS; i++) {
+        struct repeats_result result = add(&repeats, i, 1);
+
+        found += result.changed + result.is_within;
+    }
+    cr_assert(found == 0 && repeats.has_forgotten);
     for (int64_t i = 0; i < AGAIN; i++)
         found += add(&repeats, REPEATS_EXACT - i, 2).changed;
     cr_assert_eq(found, AGAIN);
     for (int64_t i = 0; i < AGAIN; i++)
         found += add(&repeats, i, 2).changed;
-    cr_assert(found > AGAIN + AGAIN / 16 && repeats.is_partial);
+    cr_assert(found > AGAIN + AGAIN / 16);
+    cr_assert(add(&repeats, AGAIN, 2).is_within && !add(&repeats, -1, 2).is_within);
+    row.table = slice_from_text("other");
+    cr_assert_not(add(&repeats, AGAIN, 2).is_within);
     repeats_clear(&repeats);
 }
