@@ -615,8 +615,8 @@ def test_forked_child_is_told_to_connect_and_exit_flushes(db, address):
     assert rows(db, "SELECT v FROM t") == [(1, 1), (2, 2)]
 
 
-@pytest.mark.parametrize("end", ["pass", "del db", "sys.exit(0)"])
-def test_a_script_whose_queued_rows_fail_exits_with_1(db, address, tmp_path, end):
+@pytest.mark.parametrize("end", ["pass", "del db", "sys.exit(0)", "sys.exit(5)"])
+def test_a_script_whose_queued_rows_fail_exits_with_a_failure(db, address, tmp_path, end):
     db.query(f"CREATE DATABASE {address.rpartition('/')[2]} WITH DURATION 1d")
     script = f"""if True:
         import atexit, sys
@@ -629,8 +629,47 @@ def test_a_script_whose_queued_rows_fail_exits_with_1(db, address, tmp_path, end
         db.write("t", {{"v": 2}}, time=1)
         {end}"""
     said = run(sys.executable, "-c", script, address, tmp_path / "file")
-    assert said.returncode == 1 and "was not closed" in said.stderr, said.stderr
+    assert said.returncode == (5 if IS_NATIVE and "5" in end else 1) and "was not closed" in said.stderr, said.stderr
     assert said.stdout == "handler\n" and (tmp_path / "file").read_text() == "unflushed"
+
+
+@pytest.mark.parametrize("method", ["fork", "forkserver", "spawn"])
+def test_a_child_of_multiprocessing_sends_its_queued_rows(db, address, tmp_path, method):
+    db.query(f"CREATE DATABASE {address.rpartition('/')[2]} WITH DURATION 1d")
+    (tmp_path / "script.py").write_text("""if True:
+        import concurrent.futures, multiprocessing, sys, threading, millrace
+
+        def connect():
+            global db
+            db = millrace.connect(sys.argv[1] + "?linger=1h")
+
+        def write(value):
+            db.write("t", {"v": value}, {"id": str(value)})
+
+        def outlive():
+            connect()
+            threading.Thread(target=lambda: (threading.main_thread().join(), write(0))).start()
+
+        def fail(status):
+            connect()
+            db.write("t", {"v": -1}, time=1)
+            sys.exit(status)
+
+        if __name__ == "__main__":
+            context = multiprocessing.get_context(sys.argv[2])
+            connect()
+            write(1)
+            for target, *arguments in [outlive], [fail, 0], [fail, 5]:
+                child = context.Process(target=target, args=arguments)
+                child.start()
+                child.join()
+                print(child.exitcode, flush=True)
+            with concurrent.futures.ProcessPoolExecutor(2, context, connect) as pool:
+                list(pool.map(write, range(2, 50)))""")
+    said = run(sys.executable, tmp_path / "script.py", address, method)
+    assert must(said).split() == ["0", "1", "5" if IS_NATIVE or method != "spawn" else "1"]
+    assert said.stderr.count("was not closed") == 2, said.stderr
+    assert sorted(value for _, value in rows(db, "SELECT v FROM t")) == list(range(50))
 
 
 def test_rows_without_a_time_replace_no_value(db, monkeypatch):

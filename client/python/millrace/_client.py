@@ -8,8 +8,8 @@ import weakref
 from collections.abc import Callable, Iterable, Mapping
 from typing import Any, Literal, NamedTuple, TypeVar
 
-from . import _columns, _params, _transport, _values
-from ._errors import Error, InvalidError, TypeConflictError, report_unclosed, warn_data, warn_query
+from . import _columns, _params, _transport, _unclosed, _values
+from ._errors import Error, InvalidError, TypeConflictError, warn_data, warn_query
 from ._results import Result, Stream
 from ._transport import Transport
 from ._values import Duration, Precision, Time
@@ -61,7 +61,7 @@ def _close_abandoned(transport: Transport, handle: object, lock: Any, process: i
         with lock:
             transport.close(handle)
     except Error as error:
-        report_unclosed(error)
+        _unclosed.report(error)
 
 
 def _timeout_ms(timeout: Duration | None, otherwise: int) -> int:
@@ -100,6 +100,7 @@ class Client:
         self._process = os.getpid()
         self._finalizer = weakref.finalize(self, _close_abandoned, self._transport, self._handle, self._lock,
                                            self._process)
+        _unclosed.watch(self, self._finalizer)
 
     def __enter__(self) -> "Client":
         return self

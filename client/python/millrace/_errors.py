@@ -1,8 +1,5 @@
 """The exceptions for the error codes of libmillrace, and the warnings."""
-import gc
-import os
 import sys
-import threading
 import warnings
 
 
@@ -75,32 +72,6 @@ def warn_query(text: str) -> None:
     """Issue each line as a warning."""
     for line in text.splitlines():
         _warn(line, QueryWarning)
-
-
-class _FailedExit:
-    """Sets the exit status. An atexit handler could do that only by skipping other handlers, and the closing of files.
-    The attributes of `sys` are released after both."""
-
-    def __init__(self) -> None:
-        self._process, self._getpid, self._collect, self._exit = os.getpid(), os.getpid, gc.collect, os._exit
-
-    def __del__(self) -> None:
-        if self._process == self._getpid():
-            self._collect()
-            self._exit(1)
-
-
-_exit_lock = threading.RLock()
-
-
-def report_unclosed(error: Error) -> None:
-    """Rows have failed, and no call is left to raise the error. So print it, and let the program exit with 1."""
-    error.__traceback__ = None  # Its frames would keep the files of the program open.
-    name = f"_millrace_failed_exit_{os.getpid()}"
-    with _exit_lock:  # Replacing the object would end the program at once.
-        if not hasattr(sys, name):
-            setattr(sys, name, _FailedExit())
-    print(f"millrace: a client was not closed, and its rows have failed: {error}", file=sys.stderr, flush=True)
 
 
 _CLASSES: dict[str, type[Error]] = {

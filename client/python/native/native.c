@@ -274,8 +274,31 @@ static PyObject *version(PyObject *module, PyObject *unused)
     return PyUnicode_FromString(millrace_version());
 }
 
+#ifdef __GLIBC__
+static void replace_success(int status, void *process)
+{
+    if ((status & 0xff) != 0 || (intptr_t)process != getpid())
+        return;
+    (void)fflush(NULL);
+    _exit(1);
+}
+#endif
+
+/* Turn this process's exit status 0 into 1. Returns whether the C library offers that. */
+static PyObject *fail_at_exit(PyObject *module, PyObject *unused)
+{
+    (void)module;
+    (void)unused;
+#ifdef __GLIBC__
+    return PyBool_FromLong(on_exit(replace_success, (void *)(intptr_t)getpid()) == 0);
+#else
+    return Py_NewRef(Py_False);
+#endif
+}
+
 static PyMethodDef methods[] = {
     {"version", version, METH_NOARGS, NULL},
+    {"fail_at_exit", fail_at_exit, METH_NOARGS, NULL},
     {"reserve_time", reserve_time, METH_NOARGS, NULL},
     {"connect", connect_client, METH_VARARGS, NULL},
     {"close", close_client, METH_O, NULL},

@@ -16,7 +16,8 @@ import urllib.parse
 from collections.abc import Callable
 from typing import Any
 
-from .._errors import Error, TypeConflictError, make, report_unclosed, warn_data
+from .. import _unclosed
+from .._errors import Error, TypeConflictError, make, warn_data
 from .nodes import Failure, Nodes
 
 BATCH_BYTES = 512 * 1024
@@ -188,7 +189,7 @@ class Sender:
                 self._changed.notify_all()
         self.nodes.disconnect()
         if self._is_abandoned and self._error:
-            report_unclosed(self._error)
+            _unclosed.report(self._error)
 
     def _note_silence(self, failure: Failure) -> bool:
         if failure.is_timeout and failure.was_sent:
