@@ -6,6 +6,7 @@
 #include "node/query/influxql/plan/influxql_targets.h"
 #include "storage/base/check.h"
 #include "storage/base/clk.h"
+#include "storage/base/dead_letter_key.h"
 #include "storage/base/integers.h"
 #include "storage/text/quote.h"
 
@@ -57,6 +58,26 @@ void influxql_removed_add(struct influxql_removed *removed, const struct job_tab
     if (table != NULL && removed->where.from_ns < removed->where.to_ns &&
         (field == NULL || job_schema_field(table, field->text) != NULL))
         removed->tables[table - schema->tables].table = table;
+}
+
+struct slice influxql_removed_letters_follow(const struct influxql_job *with, struct slice name)
+{
+    const struct influxql_site *site = with->site;
+    const struct job_database *letters = influxql_site_find(site, name), *rows = NULL;
+    struct slice owner = policy_owner(name), none = slice_from_text("");
+    struct policy_storage storage;
+
+    if (letters == NULL || !dead_letter_key_is_policy(name))
+        return none;
+    if (with->statement->kind != INFLUXQL_ALTER_POLICY) {
+        if (slice_is(policy_owner(owner), with->statement->database))
+            rows = influxql_site_named(site, policy_owner(owner), policy_suffix(owner));
+        return rows != NULL ? rows->info.name : none;
+    }
+    if (policy_resolve(influxql_site_policies(site), owner, &storage) == ERR_OK)
+        rows = influxql_site_find(site, policy_storage_name(&storage));
+    return rows != NULL && rows->info.retention_ns == letters->info.retention_ns ? rows->info.name
+                                                                                 : none;
 }
 
 void influxql_removed_fini(struct influxql_removed *removed)

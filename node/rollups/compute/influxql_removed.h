@@ -70,6 +70,10 @@ MUST_CHECK enum err influxql_removed_add_cleared(struct influxql_removed *remove
 struct influxql_removed_table *influxql_removed_find(const struct influxql_removed *removed,
                                                      const char *database, const char *name);
 
+/** If a policy has dead letters that a drop or a shorter retention removes together with their rows
+ * (node/worker/dead_letter_retention.h), the storage name of those rows. Otherwise it is empty. */
+struct slice influxql_removed_letters_follow(const struct influxql_job *with, struct slice name);
+
 /** Count like a job, until it returns JOB_DONE. Errors: those of influxql_where_put(), and of a
  * shard. */
 MUST_CHECK enum err influxql_removed_step(struct influxql_removed *removed,
