@@ -428,6 +428,29 @@ bool continuous_query_reads(const struct continuous_query *query, struct slice t
     return false;
 }
 
+enum err continuous_query_is_named(const struct continuous_query *query,
+                                   const struct influxql_expr *table, bool *ret_names)
+{
+    struct pattern *pattern = NULL;
+    bool names = false;
+    enum err err = ERR_OK;
+
+    if (table->kind == INFLUXQL_PATTERN)
+        err = pattern_new(slice_from_text(table->text), PATTERN_ANYWHERE, "tables", &pattern);
+    for (uint32_t i = 0; i < query->source_count && err == ERR_OK && !names; i++) {
+        const char *name = query->sources[i].source->table->text;
+
+        if (pattern != NULL)
+            err = pattern_test(pattern, slice_from_text(name), &names);
+        else
+            names = strcmp(table->text, name) == 0;
+    }
+    pattern_free(pattern);
+    if (err == ERR_OK)
+        *ret_names = names;
+    return err;
+}
+
 static bool has_field(const struct influxql_expr *expr, struct slice fields)
 {
     for (; expr != NULL; expr = expr->next) {

@@ -68,6 +68,10 @@ bool continuous_query_has_time(const struct continuous_query *query);
 
 /** Whether the query reads a table of this name in its source. */
 bool continuous_query_reads(const struct continuous_query *query, struct slice table);
+/** Find out whether a table or regular expression after FROM refers to a source of the query, whose
+ * own regular expressions are treated as plain names. Errors: those of pattern.h. */
+MUST_CHECK enum err continuous_query_is_named(const struct continuous_query *query,
+                                              const struct influxql_expr *table, bool *ret_names);
 /** Whether the query may read one of `fields`, which is an encoded set of names. */
 bool continuous_query_reads_fields(const struct continuous_query *query, struct slice fields);
 /** Whether the query may write a field of this name. */
