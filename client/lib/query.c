@@ -460,12 +460,16 @@ enum millrace_code query_scan(struct millrace *m, struct continuity *continuity,
 }
 
 /* The series that survive a rollback keep their IDs, so each of their rows still comes once. */
+enum millrace_code millrace_scan_verbatim(struct millrace *m, const struct millrace_query *from,
+                                          millrace_part_cb on_part, void *ctx)
+{
+    return query_scan(m, &(struct continuity){.allows_rollback = true}, from, on_part, ctx);
+}
+
 enum millrace_code millrace_scan(struct millrace *m, const struct millrace_query *from,
                                  millrace_part_cb on_part, void *ctx)
 {
     enum err err = query_check(m, from);
 
-    if (err != ERR_OK)
-        return client_fail(m, err);
-    return query_scan(m, &(struct continuity){.allows_rollback = true}, from, on_part, ctx);
+    return err == ERR_OK ? millrace_scan_verbatim(m, from, on_part, ctx) : client_fail(m, err);
 }

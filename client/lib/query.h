@@ -56,4 +56,9 @@ enum millrace_code query_scan(struct millrace *m, struct continuity *continuity,
                               const struct millrace_query *from, millrace_part_cb on_part,
                               void *ctx);
 
+/** Like millrace_scan(), for tags and times that were taken from rows, and are not checked for
+ * mistakes. It is not public, but its prefix lets Python's module find it in the static library. */
+enum millrace_code millrace_scan_verbatim(struct millrace *m, const struct millrace_query *from,
+                                          millrace_part_cb on_part, void *ctx);
+
 #endif

@@ -10,6 +10,7 @@
 
 #include <string.h>
 
+#include "client/lib/query.h"
 #include "client/millrace_changes.h"
 
 #define FEED "millrace.feed"
@@ -131,7 +132,7 @@ PyObject *native_parts_scan(PyObject *module, PyObject *args)
     query.from_ns = from_ns;
     query.to_ns = to_ns;
     state = native_begin(client);
-    return finish(client, state, millrace_scan(client->m, &query, deliver_scanned, &scan));
+    return finish(client, state, millrace_scan_verbatim(client->m, &query, deliver_scanned, &scan));
 }
 
 PyObject *native_parts_databases(PyObject *module, PyObject *capsule)
