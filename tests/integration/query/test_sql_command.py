@@ -36,7 +36,9 @@ class Site:
                             "PSQLRC": os.devnull, "PGHOST": "/nowhere"}
 
     def words(self, *arguments):
-        return BIN / "millrace", "sql", "--db", "plant", "--dir", self.state, *arguments, "--", "-Atq"
+        defaults = [word for pair in (("--db", "plant"), ("--dir", self.state)) if pair[0] not in arguments
+                    for word in pair]
+        return BIN / "millrace", "sql", *defaults, *arguments, "--", "-Atq"
 
     def sql(self, *arguments, environment=None, **options):
         return run(*self.words(*arguments), environment=self.environment | (environment or {}), **options)
