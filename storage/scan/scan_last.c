@@ -468,6 +468,14 @@ static enum err read_region(struct scan_last *last, const struct scan_region *re
     return last->full || err == ERR_END ? ERR_OK : err;
 }
 
+/* Whether a value is beyond the horizon, and `other` is a later reading of its series. */
+static bool gives_way(const struct scan_last *last, const struct scan_last_cell *cell,
+                      const struct scan_last_cell *other)
+{
+    return cell != NULL && other != NULL && cell->time_ns > last->horizon_ns &&
+           !present_is_after(last->horizon_ns, other->time_ns) && other->index >= cell->index;
+}
+
 /* Replace the values beyond the horizon by those of `before` that are later readings. */
 static void give_way(struct scan_last *last, struct scan_last *before)
 {
@@ -477,8 +485,7 @@ static void give_way(struct scan_last *last, struct scan_last *before)
             const struct scan_last_cell *other = cell_at(before, column, slot);
             struct scan_last_cell kept;
 
-            if (ahead == NULL || other == NULL || ahead->time_ns <= last->horizon_ns ||
-                present_is_after(last->horizon_ns, other->time_ns) || other->index < ahead->index)
+            if (!gives_way(last, ahead, other))
                 continue;
             kept = *other;
             before->cells[column][slot] = *ahead; /* That frees its text. */
@@ -565,6 +572,32 @@ enum err scan_last_check_groups(const struct scan_last *last)
 
 /* ---- Handing out --------------------------------------------------------------------------- */
 
+/* The time of a series' row, whose latest value is at `latest_ns`. A field that only a wrong clock
+ * has written keeps its value, but does not lend its time to the later readings. */
+static int64_t time_of_row(const struct scan_last *last, uint32_t slot, int64_t latest_ns)
+{
+    const struct scan_last_cell *reading = NULL;
+
+    if (latest_ns <= last->horizon_ns)
+        return latest_ns;
+    for (uint32_t column = 0; column < last->column_capacity; column++) {
+        const struct scan_last_cell *cell = cell_at(last, column, slot);
+
+        if (cell != NULL && cell->time_ns <= last->horizon_ns &&
+            (reading == NULL || cell->time_ns > reading->time_ns))
+            reading = cell;
+    }
+    if (reading == NULL)
+        return latest_ns;
+    for (uint32_t column = 0; column < last->column_capacity; column++) {
+        const struct scan_last_cell *cell = cell_at(last, column, slot);
+
+        if (cell != NULL && cell->time_ns > last->horizon_ns && !gives_way(last, cell, reading))
+            return latest_ns;
+    }
+    return reading->time_ns;
+}
+
 /* Make `chunk` one row with the values of a series. It has room for all columns. False: the series
  * has no value. */
 static bool make_row(const struct scan_last *last, uint32_t slot, struct scan_chunk *chunk)
@@ -584,6 +617,8 @@ static bool make_row(const struct scan_last *last, uint32_t slot, struct scan_ch
         values->text = cells[slot].text; /* Borrowed: scan_last_run() does not free it. */
         chunk->field_count++;
     }
+    if (chunk->field_count > 0)
+        chunk->times_ns[0] = time_of_row(last, slot, chunk->times_ns[0]);
     return chunk->field_count > 0;
 }
 

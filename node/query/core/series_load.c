@@ -168,13 +168,15 @@ static enum err send_request(struct series_load *load, struct job_env *env, enum
     const struct windows *windows = windows_of(load, load->want);
     struct query *query = &load->request.query;
 
-    query->agg = seeks_next_row(load) ? QUERY_FIRST : load->want->agg;
+    query->agg = seeks_next_row(load)                 ? QUERY_FIRST
+                 : load->pass == SERIES_PRESENT_TIMES ? QUERY_LAST
+                                                      : load->want->agg;
     /* Timestamps also decide which of several simultaneous rows is the first or the last. */
     query->times = load->want->own_times || query->agg == QUERY_FIRST || query->agg == QUERY_LAST;
     query->exact_sums = query->agg == QUERY_SUM && load->want->result == SERIES_DIGITS;
     query->skip_nan = load->want->stage != SERIES_PROBES;
     query->from_ns = load->at_ns;
-    query->to_ns = load->want->to_ns;
+    query->to_ns = load->pass == SERIES_PRESENT_ROWS ? load->present_ns + 1 : load->want->to_ns;
     query->every_ns = 0;
     query->origin_ns = query->agg == QUERY_LAST && query->to_ns == INT64_MAX && load->want->has_end
                            ? PRESENT_HAS_END
@@ -198,8 +200,6 @@ static enum err send_request(struct series_load *load, struct job_env *env, enum
     return query->agg == QUERY_RAW ? begin_collect(load, env) : ERR_OK;
 }
 
-/* ---- Taking results -------------------------------------------------------------------------- */
-
 /* Search backward, since a field may be called "time". */
 static const struct column *column_of(const struct columns *result, enum column_kind kind,
                                       const char *name)
@@ -210,6 +210,71 @@ static const struct column *column_of(const struct columns *result, enum column_
     }
     return NULL;
 }
+
+/* ---- Rows that are far ahead ----------------------------------------------------------------- */
+
+static int64_t horizon_of(const struct job_env *env)
+{
+    return present_horizon(&(struct query){.agg = QUERY_LAST, .to_ns = INT64_MAX}, env->now_ns);
+}
+
+/* Whether rows were read for a last(), and a plain one might pass over some of them. */
+static bool has_rows_ahead(const struct series_load *load, const struct job_env *env)
+{
+    const struct series_want *want = load->want;
+    int64_t horizon_ns;
+
+    if (want->agg != QUERY_RAW || want->rule.function != SUMMARY_LAST || !want->own_times ||
+        want->to_ns != INT64_MAX || want->has_end || want->rule.databases != NULL ||
+        load->windows->every_ns > 0 || load->request.query.filter.size > 0)
+        return false;
+    horizon_ns = horizon_of(env);
+    for (const struct series *series = load->set->first; series != NULL; series = series->next) {
+        const struct series_run *run = series->columns[load->sources->column];
+
+        if (run != NULL && series_set_time(run, 0) > horizon_ns)
+            return true;
+    }
+    return false;
+}
+
+/* Take the result of the plain last(), and remove the rows that give way. */
+static enum err take_present_times(struct series_load *load, const struct job_env *env)
+{
+    const struct columns *result = &load->request.columns;
+    const struct column *times = column_of(result, COLUMN_TIME, load->want->field->name);
+    uint32_t column = load->sources->column;
+    int64_t horizon_ns = horizon_of(env);
+    struct series_source source = {.column = column,
+                                   .values = times,
+                                   .times_ns = times ? times->values : NULL,
+                                   .adds_no_series = true};
+    enum err err = series_set_add(load->set, result, &source, 1);
+
+    load->pass = SERIES_LATEST_ROWS;
+    load->present_ns = INT64_MIN;
+    for (struct series *series = load->set->first; series && err == ERR_OK; series = series->next) {
+        const struct series_run *row = series->columns[column];
+        int64_t time_ns;
+
+        if (row == NULL || row->later == row)
+            continue;
+        time_ns = series_set_time(row->later, 0);
+        series_set_drop_run(load->set, series, column);
+        if (series_set_time(row, 0) <= horizon_ns || time_ns > horizon_ns)
+            continue;
+        for (uint32_t i = 0; i < load->source_count; i++)
+            series_set_drop_run(load->set, series, load->sources[i].column);
+        load->pass = SERIES_PRESENT_ROWS;
+        load->present_ns = max_i64(load->present_ns, time_ns);
+    }
+    load->sources->fills_empty = load->sources->adds_no_series = true;
+    if (load->pass == SERIES_LATEST_ROWS)
+        load->at_ns = load->want->to_ns;
+    return err;
+}
+
+/* ---- Taking results -------------------------------------------------------------------------- */
 
 static enum err find_source(struct series_load *load, uint32_t at)
 {
@@ -284,6 +349,7 @@ static void begin(struct series_load *load)
     for (uint32_t i = 0; i < load->set->column_count; i++)
         load->wants[i].begun = load->wants[i].overflowed = false;
     load->has_markers = false;
+    load->pass = SERIES_LATEST_ROWS;
     load->want = NULL;
 }
 
@@ -324,6 +390,11 @@ static enum err take_result(struct series_load *load, struct job_env *env)
         job_request_clear(env, &load->request);
         return ERR_OK;
     }
+    if (load->pass == SERIES_PRESENT_TIMES) {
+        err = take_present_times(load, env);
+        job_request_clear(env, &load->request);
+        return err;
+    }
     if (load->windows->months > 0 && query->agg != QUERY_RAW)
         load->empty = rows == 0 ? load->empty + 1 : 0;
     for (uint32_t i = 0; rows > 0 && i < load->source_count && err == ERR_OK; i++)
@@ -332,7 +403,12 @@ static enum err take_result(struct series_load *load, struct job_env *env)
         err = series_set_add(load->set, &load->request.columns, load->sources, load->source_count);
     load->has_markers |= rows > 0 && err == ERR_OK && shows_marker(load);
     job_request_clear(env, &load->request);
-    load->at_ns = query->to_ns;
+    if (load->pass == SERIES_LATEST_ROWS && has_rows_ahead(load, env)) {
+        load->pass = SERIES_PRESENT_TIMES;
+        return err;
+    }
+    load->at_ns = load->pass == SERIES_PRESENT_ROWS ? load->want->to_ns : query->to_ns;
+    load->pass = SERIES_LATEST_ROWS;
     /* Speed up where rows are sparse. `rows_max` creeps upward, so that a larger request is tried
      * now and then. */
     load->rows_max = rows > load->rows_max ? rows : load->rows_max + load->rows_max / 8 + 1;

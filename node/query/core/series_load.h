@@ -14,6 +14,10 @@
  * request finds the next row, so that a range without a start does not visit every month since
  * 1677.
  *
+ * last() with auxiliary columns reads rows, which do not say when they were stored. If one of them
+ * is far ahead (present.h), a plain last() tells in which groups it gives way, and those get the
+ * row that a second read finds, which ends at the latest of their readings.
+ *
  * Thread   The job's.
  */
 #ifndef NODE_QUERY_CORE_SERIES_LOAD_H
@@ -39,6 +43,9 @@ enum series_stage {
     SERIES_IF_MARKED, /* Only if a marker has been found. */
     SERIES_STAGE_END,
 };
+
+/** The requests for a last() that reads rows. */
+enum series_pass { SERIES_LATEST_ROWS, SERIES_PRESENT_TIMES, SERIES_PRESENT_ROWS };
 
 /** Describes what to load into one column of the set. */
 struct series_want {
@@ -82,6 +89,8 @@ struct series_load {
     bool has_markers;         /* A staleness marker has been found. */
     bool by_rows;             /* The functions did not fit together. */
     struct job *collect;      /* Owned. NULL if the shards compute the aggregate. */
+    enum series_pass pass;
+    int64_t present_ns; /* For SERIES_PRESENT_ROWS: the time of the latest row that is needed. */
 };
 
 /** Run one step, as a job does. ERR_LIMIT if the points do not fit. Reset the load after JOB_DONE

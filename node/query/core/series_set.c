@@ -228,6 +228,8 @@ enum err series_set_add(struct series_set *set, const struct columns *result,
         group.end = group_end(set, &group, result->rows);
         if (!exists && source_count > 0 && sources->adds_no_series)
             continue;
+        if (exists && source_count > 0 && sources->fills_empty && next->columns[sources->column])
+            continue;
         series = exists ? next : insert_series(set, next, &group);
         if (series == NULL) {
             err = memory->refused;
@@ -239,6 +241,20 @@ enum err series_set_add(struct series_set *set, const struct columns *result,
     }
     job_memory_free(memory, group.tags);
     return err;
+}
+
+void series_set_drop_run(struct series_set *set, struct series *series, uint32_t column)
+{
+    struct series_run *earliest = series->columns[column], *run;
+
+    if (earliest == NULL)
+        return;
+    run = earliest->earlier;
+    set->points -= run->count;
+    run->earlier->later = earliest;
+    earliest->earlier = run->earlier;
+    if (run == earliest)
+        series->columns[column] = NULL;
 }
 
 static void subtract_run(struct series_run *run, struct series_cursor *other, unsigned type)

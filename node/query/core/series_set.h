@@ -54,6 +54,8 @@ struct series_source {
     bool with_gaps; /* Keep null values as points. */
     /* Skip the rows of series that the set lacks. It is the same in all sources of a result. */
     bool adds_no_series;
+    /* Skip those of series that have points in the first source's column. Only that source says. */
+    bool fills_empty;
 };
 
 /** Borrow a string from a result. Returns "" if the value is null or `column` is NULL. */
@@ -66,6 +68,9 @@ void series_set_clear(struct series_set *set);
  * than all points that these columns already have. ERR_LIMIT, ERR_BUSY, ERR_NO_MEMORY. */
 MUST_CHECK enum err series_set_add(struct series_set *set, const struct columns *result,
                                    const struct series_source *sources, uint32_t source_count);
+
+/** Remove the latest run of a column, if it has any. Its memory stays in the arena. */
+void series_set_drop_run(struct series_set *set, struct series *series, uint32_t column);
 
 /** Subtract from each number of a column the number that `other` has at the same time, with both
  * cast to `type`. A number without such a partner becomes 0. */

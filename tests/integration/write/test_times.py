@@ -120,6 +120,7 @@ def test_another_unit_is_refused_unless_a_precision_is_named(site):
 def last(site, table):
     """It is the same in each kind of query, and from the cache."""
     found = {value for _ in range(2) for value in values(site, f"SELECT last(v) FROM {table}")}
+    found.update(values(site, f"SELECT last(v), * FROM {table}"))
     for how in ["--last"], ["--agg", "last"]:
         said = must(site.run("query", "--table", table, "--field", "v", "--format", "csv", *how))
         found.add(float(said.split()[-1].split(",")[-1]))
@@ -137,7 +138,29 @@ def test_a_row_that_is_years_ahead_hides_no_later_reading(site):
     assert rows(site, "SELECT last(s), last(firmware), last_time(v) FROM boiler") == [
         (0, "b", 7, (NOW - 7 * DAY) * 10**9)]
     for end in "'2200-01-01'", 2**63 - 1:
-        assert values(site, f"SELECT last(v) FROM boiler WHERE time < {end}") == [20]
+        for columns in "last(v)", "last(v), s":
+            assert values(site, f"SELECT {columns} FROM boiler WHERE time < {end}") == [20]
+    said = must(site.run("query", "--table", "boiler", "--last", "--format", "csv"))
+    assert time.strftime("%Y-%m-%d", time.gmtime(NOW - 7 * DAY)) in said, said
+
+
+def test_columns_beside_last_are_those_of_the_later_reading(site):
+    ahead = NOW + 5 * YEAR
+    for table in "pump1", "pump2":
+        put(site, f'{table},d=a v=9,s="wrong" {ahead}', f'{table},d=a v=1,s="a" {NOW - 5}',
+            f'{table},d=b v=2,s="b" {NOW - 4}',
+            f'{table},d=c v=3,s="old" {NOW - 6}', f'{table},d=c v=8,s="c" {ahead + 1}',
+            f'{table},d=d v=7,s="wrong" {ahead}', f"{table},d=d v=4 {NOW - 9}")
+    each = [((NOW - 5) * 10**9, 1, "a", "a"), ((NOW - 4) * 10**9, 2, "b", "b"), ((ahead + 1) * 10**9, 8, "c", "c"),
+            ((NOW - 9) * 10**9, 4, None, "d")]
+    for rest, expected in (("pump1 WHERE d = 'a'", each[:1]), ("pump1 WHERE d = 'c'", each[2:3]), ("pump1", each[1:2]),
+                           ("pump1 GROUP BY d", each), ("/^pump/ GROUP BY *", each * 2)):
+        assert rows(site, f"SELECT last(v), s, d FROM {rest}") == expected, rest
+        assert rows(site, f"SELECT last(v) FROM {rest}") == [row[:2] for row in expected], rest
+    assert values(site, "SELECT v FROM (SELECT last(v) AS v, s FROM pump1 WHERE d = 'a')") == [1]
+    for source in "(SELECT v, s FROM pump1 WHERE d = 'a')", "pump1 WHERE d = 'a' AND v > 0":
+        for columns in "last(v)", "last(v), s":
+            assert values(site, f"SELECT {columns} FROM {source}") == [9]
 
 
 def test_a_series_that_is_years_ahead_hides_no_current_one(site):
@@ -162,8 +185,12 @@ def test_a_site_whose_clock_is_wrong_stores_and_shows_all_rows(make_cluster):
 
     def seal():
         before = node.metric("millrace_segment_sealed_total")
-        node.write("/write?precision=s", "".join(f"filler,id={n} v={n / 7} {NOW}\n" for n in range(5000)))
-        wait_until(lambda: node.metric("millrace_segment_sealed_total") > before, "the shard does not seal")
+
+        def fill():  # Once their series are known, these rows may not fill the head.
+            node.write("/write?precision=s", "".join(f"filler,id={n} v={n / 7} {NOW}\n" for n in range(5000)))
+            return node.metric("millrace_segment_sealed_total") > before
+
+        wait_until(fill, "the shard does not seal")
 
     put(cluster, f"stopped v=1 {NOW - YEAR}", f"wrong v=1 {NOW + 10 * YEAR}", f"wrong v=2 {NOW - YEAR}")
     seal()
