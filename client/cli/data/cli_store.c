@@ -592,15 +592,15 @@ static void detect_format(struct store_run *run, struct source *source, struct b
     if (err == ERR_OK && run->options->is_import)
         err = read_survey(source, text);
     err_save(ret_read, err);
-    run->is_promtool =
-        run->options->is_promtool || (detects && promtool_detect(&run->promtool, bytes_text(text)));
+    run->is_promtool = run->options->is_promtool ||
+                       (run->options->by_name && promtool_detect(&run->promtool, bytes_text(text)));
     if (run->is_promtool || (detects && begins_with_line(run, bytes_text(text))))
         run->format = CLI_ROW_LINE;
 }
 
 static int check_options(const struct store_run *run)
 {
-    const char *stray = cli_option_given("omit zone dates decimal time-format ");
+    const char *stray = cli_option_given("table tags time omit zone dates decimal time-format ");
 
     if (run->format != CLI_ROW_LINE || stray == NULL)
         return CLI_OK;
@@ -734,9 +734,9 @@ static int read_named(struct store_run *run, const char *name)
     source = source_new(fd);
     err = source != NULL ? begin_text(run) : err_set(ERR_NO_MEMORY, "out of memory");
     code = err == ERR_OK ? read_source(run, source) : fail(run, err);
-    if (code == CLI_OK && !is_stdin && is_storing(run) &&
+    if (code == CLI_OK && (!is_stdin || run->options->is_import) && is_storing(run) &&
         run->rows + run->bad + run->lost == records && !is_hopeless(run))
-        cli_error(run->options->command, 0, "%s: note: the input has no rows", name);
+        cli_error(run->options->command, 0, "%s: note: the input has no rows", run->name);
     source_free(source);
     close(fd);
     return code;

@@ -4,7 +4,8 @@
 
 #include "storage/base/utf8.h"
 
-enum { SHORT_SHARE = 100 }; /* Fewer short rows than one in so many are taken for truncated. */
+enum { SHORT_SHARE = 100 };    /* Fewer short rows than one in so many are taken for truncated. */
+enum { REGULAR_ROWS = 10000 }; /* After so many rows without a short one, shapes await the first. */
 
 static bool has_usual_short_rows(const struct csv_width *width)
 {
@@ -175,7 +176,8 @@ static void see_row(struct csv_width *width, const struct draft *draft,
     }
     if (draft->separator == ',' && !header->ours) {
         see_numbers(width, draft, header, cells);
-        see_shapes(width, header, cells);
+        if (width->short_rows > 0 || width->rows <= REGULAR_ROWS)
+            see_shapes(width, header, cells);
     }
 }
 

@@ -752,7 +752,8 @@ static enum err read_value(struct draft *draft, uint32_t at)
                        "--decimal point",
                        quote(text).text);
     if (field->type == FIELD_STRING)
-        slot->is_read = slot->spills > 0 && own_type(text, slot->form, mark) == FIELD_STRING;
+        slot->is_read = (slot->spills > 0 || cell_is_large(text, mark)) &&
+                        own_type(text, slot->form, mark) == FIELD_STRING;
     else if (field->type == FIELD_BOOL && !slot->is_stated && cell_look(text) >= CELL_WHOLE)
         slot->is_read = false; /* It may be a reading that happens to be 0 or 1. */
     else

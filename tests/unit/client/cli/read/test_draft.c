@@ -293,6 +293,10 @@ Test(draft, keeps_every_digit_of_a_large_whole_number)
          "time,v\n2026-01-31,\"9,007,199,254,740,993\"\n",
          "t v_integer=9007199254740993i 0\n",
          "kept in"},
+        {{.table = "t"},
+         "{\"time\":\"2026-01-31\",\"v\":89490200001234567891}",
+         "t v=\"89490200001234567891\" 0\n",
+         ""},
         /* Floats as a query prints them. */
         {{.table = "old"},
          "time,f\n2026-01-31,12345678901234567000\n",
