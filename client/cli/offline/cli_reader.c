@@ -355,8 +355,8 @@ static enum err scan_backup(struct cli_reader *reader, const struct millrace_que
     return err;
 }
 
-/* The saved field types can lag behind the log, so this queries the shards. If they cannot tell, the
- * policy counts as having the table. */
+/* The saved field types can lag behind the log, so this queries the shards. If they cannot tell,
+ * the policy counts as having the table. */
 static bool has_table(const struct cli_reader *reader, const struct policy_storage *policy,
                       const char *table)
 {

@@ -124,9 +124,9 @@ static void see_shapes(struct csv_width *width, const struct csv_header *header,
         may_have_shifted |= at + 1 < cells->count && may_continue(header, cells, at + 1) &&
                             may_be_one_value(shape, next);
         if (is_narrowest)
-            column->shapes |= 1U << shape;
+            column->shapes |= (uint8_t)(1U << shape);
         if (may_have_shifted && next != SHAPE_EMPTY)
-            (is_narrowest ? column->narrow : column->wide)[shape] |= 1U << next;
+            (is_narrowest ? column->narrow : column->wide)[shape] |= (uint8_t)(1U << next);
     }
 }
 
