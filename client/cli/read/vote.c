@@ -81,7 +81,7 @@ void vote_add(struct vote *vote, struct slice text, bool is_integer)
                                   ? cell_groups(text)
                                   : CELL_UNGROUPED;
 
-    vote->groups |= 1U << groups;
+    vote->groups |= (uint8_t)(1U << groups);
     vote->lists += groups == CELL_LIST;
     if (look == CELL_TEXT)
         add_text(vote, text);

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "node/api/ports/ports.h"
+#include "node/api/status/status_kept.h"
 #include "node/cluster/routing/query.h"
 #include "node/query/executor/database_list.h"
 #include "node/query/executor/query_task.h"
@@ -58,6 +59,7 @@ FAKE(fleet_service_open)
 FAKE(audit_open)
 FAKE(audit_logins_open)
 FAKE(audit_readers_open)
+FAKE(status_kept_open)
 PORT_TABLE(FAKE)
 
 #define NAME(open) #open " "

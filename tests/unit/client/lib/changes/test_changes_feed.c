@@ -60,6 +60,13 @@ enum err query_make(struct millrace *client, const struct millrace_query *from,
     return ERR_OK;
 }
 
+enum err query_check(struct millrace *client, const struct millrace_query *from)
+{
+    (void)client;
+    cr_assert_eq(from->where_count, 0);
+    return ERR_OK;
+}
+
 static bool breaks(struct continuity *continuity)
 {
     continuity->is_broken |= is_interrupted;

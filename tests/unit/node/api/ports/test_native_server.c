@@ -18,6 +18,7 @@
 #include "client/common/protocol/message.h"
 #include "node/api/ports/native_copy.h"
 #include "node/api/ports/native_internal.h"
+#include "node/api/ports/native_slips.h"
 #include "node/api/ports/ports.h"
 #include "node/api/status/status.h"
 #include "node/cluster/health/clock_watch.h"
@@ -199,6 +200,26 @@ void native_join_serve(struct native_conn *conn, const struct frame_header *head
 {
     (void)payload;
     native_refuse(conn, header->request, err_set(ERR_INVALID, "no invitations"), 0);
+}
+
+/* And checks of names: tests/integration/query/test_slips.py has them. */
+bool native_slips_hold_query(struct native_conn *conn, const struct frame_header *header,
+                             struct buf *payload, const struct query *query,
+                             native_audit_handler handler)
+{
+    (void)conn, (void)header, (void)payload, (void)query, (void)handler;
+    return false;
+}
+
+void native_slips_delete(struct native_conn *conn, const struct frame_header *header,
+                         struct buf *payload)
+{
+    native_forward(conn, header, payload);
+}
+
+void native_slips_end(struct native_conn *conn)
+{
+    cr_assert(conn->gone);
 }
 
 void status_json_for(struct worker *worker, const struct access_key *key, struct bytes *out)

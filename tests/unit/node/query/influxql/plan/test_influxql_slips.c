@@ -1,4 +1,5 @@
 #include <criterion/criterion.h>
+#include <stdio.h>
 
 #include "node/query/influxql/influxql.h"
 #include "node/query/influxql/output/influxql_text.h"
