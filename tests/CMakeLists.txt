@@ -121,7 +121,7 @@ if(NOT SANITIZE MATCHES thread AND NOT FUZZ AND NOT CMAKE_CROSSCOMPILING_EMULATO
     set_tests_properties(unit.assertions.self_test PROPERTIES LABELS unit)
 endif()
 
-foreach(sub stress sim fuzz bench integration)
+foreach(sub stress sim sitesim fuzz bench integration)
     if(EXISTS ${CMAKE_CURRENT_SOURCE_DIR}/${sub}/CMakeLists.txt)
         add_subdirectory(${sub})
     endif()

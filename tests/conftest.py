@@ -12,6 +12,11 @@ import pytest
 from harness import Cluster, must, run
 from harness.cluster import LONG_ELECTION
 from harness.disks import MIB, SmallDisk
+from sitesim import control, plugin
+
+
+def pytest_configure(config):
+    config.pluginmanager.register(plugin.Inside() if control.is_simulated() else plugin.Outside())
 
 
 def pytest_addoption(parser):
@@ -35,14 +40,16 @@ def pytest_runtest_makereport(item):
     setattr(item, "report_" + report.when, report)
     # A whole run leaves 18 GB otherwise, and nodes on a nearly full disk list a problem that no test expects.
     has_passed = hasattr(item, "report_call") and item.report_call.passed
-    if report.when == "teardown" and report.passed and has_passed and "tmp_path" in item.funcargs:
-        shutil.rmtree(item.funcargs["tmp_path"], ignore_errors=True)
-        item.funcargs["tmp_path"].mkdir(exist_ok=True)  # Otherwise, a later test could get the same name.
+    folder = (getattr(item, "funcargs", None) or {}).get("tmp_path")
+    if report.when == "teardown" and report.passed and has_passed and folder:
+        shutil.rmtree(folder, ignore_errors=True)
+        folder.mkdir(exist_ok=True)  # Otherwise, a later test could get the same name.
 
 
 def with_election(request, options):
-    """Give a site the long election timeout, unless it has one node, or its test or module asks for the default."""
-    is_default = options.get("nodes") == 1 or request.node.get_closest_marker("default_election_timeout")
+    """Give a site the long election timeout, unless it has one node, is simulated, or is to have the default."""
+    is_default = (options.get("nodes") == 1 or control.is_simulated()
+                  or request.node.get_closest_marker("default_election_timeout"))
     return options if is_default else {"election": LONG_ELECTION} | options
 
 

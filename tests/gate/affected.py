@@ -118,6 +118,7 @@ SUBJECTS = {
     "tests/gate": "gate/*",
     "tests/golden/sites": "operate/stored_sites",
     "tests/harness": "start/harness",
+    "tests/sitesim": "sitesim/*",
     "tests/support": "gate/* start/dependencies start/quickstart_build",
 }
 
@@ -138,7 +139,7 @@ EXAMPLES = "tests/integration/start/test_manual.py::test_manual_examples_do_what
 @functools.cache
 def test_files() -> dict[str, str]:
     """The text of each file of tests that needs no test hosts."""
-    patterns = "tests/integration/*/test_*.py", "tests/clients/test_*.py", "tests/gate/test_*.py"
+    patterns = [f"tests/{folder}/test_*.py" for folder in ("integration/*", "clients", "gate", "sitesim")]
     return {str(path.relative_to(ROOT)): path.read_text() for pattern in patterns for path in ROOT.glob(pattern)}
 
 

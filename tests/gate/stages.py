@@ -5,6 +5,7 @@ two cores, including its builds. Only the soak test takes longer.
 """
 import os
 import random
+import re
 from typing import Any
 
 from harness import ROOT, releases
@@ -50,7 +51,8 @@ def clusters(name: str, preset: str, selection: str = "tests/integration", marks
 
 
 def every_feature(preset: str, selection: str = "", **options: Any) -> Step:
-    return clusters(f"{preset}-clusters", preset, f"tests/clients tests/integration tests/gate {selection}", IN_GATE,
+    folders = "tests/clients tests/integration tests/sitesim tests/gate"
+    return clusters(f"{preset}-clusters", preset, f"{folders} {selection}", IN_GATE,
                     jobs=3 * CORES + 2, purposes=FOR_GATE, **options)
 
 
@@ -104,7 +106,7 @@ TSAN_CLUSTERS = pytest("tsan-clusters", "tsan",
 
 FRESH_SEED = f"SEED={os.environ.get('SEED') or random.randrange(2, 1 << 30)}"
 SEEDED_FILES = " ".join(str(path.relative_to(ROOT)) for path in sorted(ROOT.glob("tests/integration/*/test_*.py"))
-                        if "SEED" in path.read_text())
+                        if re.search(r"SEED|mark\.simulated", path.read_text()))
 FUZZERS = build("fuzz", "fuzzers")
 FUZZING = [ctest(f"search-fuzz-{number}", FUZZERS, f"-L fuzz -I {number},,3",
                  environment=f"{FRESH_SEED} FUZZ_SECONDS=60") for number in (1, 2, 3)]

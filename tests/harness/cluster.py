@@ -14,6 +14,8 @@ import urllib.error
 import urllib.parse
 import urllib.request
 
+from sitesim import control
+
 from .applied import CHANGING_STATEMENT, wait_applied
 from .ports import release_ports, reserve_ports
 from .programs import BIN, Load, must, request_stop, run, spawn, wait_success
@@ -43,6 +45,7 @@ class Node:
         self.context = None  # For HTTPS; None means plain HTTP.
         self.process = None
         self.killed = None  # The last process that kill() ended.
+        self.host = control.new_loopback_host() if control.is_simulated() else None
 
     def configure(self, nodes, join=False, settings=None):
         """Write the node's configuration, with `nodes` as cluster.nodes. `settings` replaces the cluster's YAML."""
@@ -62,7 +65,7 @@ class Node:
 
     def start(self, *arguments, environment=None):
         assert self.process is None or self.process.poll() is not None
-        with open(self.log, "ab") as log:
+        with open(self.log, "ab") as log, self.host or contextlib.nullcontext():
             self.process = spawn(self.bin / "millraced", "--config", self.config, *arguments,
                                  stdout=log, stderr=log, stdin=subprocess.DEVNULL,
                                  environment=self.scaled_timeouts() | self.cluster.environment | (environment or {}))
@@ -101,7 +104,8 @@ class Node:
     def responds(self):
         """Whether it is up, and not frozen."""
         with contextlib.suppress(OSError):
-            return self.is_up() and ") T " not in pathlib.Path(f"/proc/{self.process.pid}/stat").read_text()
+            return (self.is_up() and not control.is_paused(self.process.pid)
+                    and ") T " not in pathlib.Path(f"/proc/{self.process.pid}/stat").read_text())
         return False
 
     def tail(self, lines=20):

@@ -1,0 +1,1 @@
+"""Whole sites in a deterministic simulation. README.md explains it."""
