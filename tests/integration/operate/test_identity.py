@@ -88,14 +88,19 @@ def test_a_node_that_began_with_wrong_values_is_kept_out_until_they_are_right(ma
     wait_until(lambda: says(first, "/metrics", "\nmillrace_refused_peers 1"), "not counted")
     wait_until(lambda: "4096 here, but 64 on node 3" in cluster.run("status", node=first).stdout, "not shown")
     third.kill()
-    for arguments in (["--set", "cluster.shards=5"], ["--set", "cluster.shards=3", "--rejoin"]):
-        if "--rejoin" in arguments:
-            shutil.rmtree(third.dir / "log")
-        third.start(*arguments)
-        wait_until(lambda: says(third, "/ready", "cluster.shards is"), "not named")
-        third.kill()
+    third.start("--set", "cluster.shards=5")
+    wait_until(lambda: says(third, "/ready", "cluster.shards is 5"), "not named")
+    third.kill()
+    third.start()
     cluster.wait_ready()
     write(cluster)
+
+    # The same holds for a node that rejoins with a new disk.
+    third.kill()
+    shutil.rmtree(third.dir)
+    third.start("--set", "cluster.shards=3", "--rejoin")
+    wait_until(lambda: says(third, "/ready", "cluster.shards is 3"), "not named")
+    third.kill()
     third.start()
     cluster.wait_ready()
     assert sum(shard["rows"] for shard in cluster.wait_equal()) == ROWS

@@ -137,8 +137,12 @@ def test_empty_nodes_that_join_help_to_found_nothing(make_cluster):
     wait_logged(first, "waiting to learn whether this node ran before, from node 2 3")
     wait_until(lambda: says(second, "/ready", "waiting to join a site"), second.tail)
 
-    # With a second founder there is a site, and the last node is a late founder despite its setting.
-    assert second.stop() == 0
-    second.configure(cluster.nodes)
-    second.start()
+    def make_founder(node):
+        assert node.stop() == 0
+        node.configure(cluster.nodes)
+        node.start()
+
+    make_founder(second)
+    wait_until(lambda: says(first, "/ready", "ran before, from node 3;"), first.tail)
+    make_founder(third)
     cluster.wait_ready()

@@ -254,7 +254,7 @@ def test_a_new_disk_that_nobody_told_of(make_cluster):
 
 
 def test_a_first_start(make_cluster):
-    """Two of three begin without the third one, which begins later; none of them starts anew for that."""
+    """The first nodes wait for the last one; none of them starts anew for that."""
     cluster = make_cluster(shards=2, workers=2)
     first, second, late = cluster.nodes
     first.start()
@@ -263,14 +263,14 @@ def test_a_first_start(make_cluster):
     assert first.stop() == 0
     first.start()
     second.start()
-    cluster.wait_ready()
-    write_rows(first, 0)
-    # It may have run before, for all that is known: the one that could know is away.
+    wait_until(lambda: "ran before, from node 3;" in str(rejoining(first)), first.tail)
+    # The last one may have run before, for all that is known: one that could know is away.
     second.kill()
     late.start()
     wait_until(lambda: "ran before, from node 2" in str(rejoining(late)), late.tail)
     second.start()
     cluster.wait_ready()
+    write_rows(first, 0)
     cluster.wait_equal()
     whole = read(cluster, late, "any")
     assert whole == read(cluster, first, "any") and count_of(whole) > 0
