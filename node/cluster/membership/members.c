@@ -112,6 +112,8 @@ static void assign_slots(struct members *members, const struct site_map *map)
     }
     MEMBERS_EACH (slot, id, members)
         count++;
+    DCHECK(atomic_load(&members->list[members->self].id) != 0);
+    DCHECK(count <= map->node_count + 1);
     atomic_store(&members->count, count);
 }
 

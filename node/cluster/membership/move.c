@@ -188,6 +188,39 @@ static bool find_surplus(const struct view *view, const struct move_round *round
     return true;
 }
 
+/* The member with this ID, as a set. It is empty for a node that is no member. */
+static uint32_t member_bit(const struct view *view, uint64_t server)
+{
+    SITE_EACH (i, view->all)
+        if (view->state->peers[i].server == server)
+            return site_bit(i);
+    return 0;
+}
+
+/* Check the invariants of move.h for a step, whichever rule has chosen it. */
+static void check_step(const struct view *view, const struct move_round *round, struct move move)
+{
+    uint32_t member = member_bit(view, move.server);
+
+    DCHECK(move.server != view->state->server);
+    if (move.kind == MOVE_TRANSFER) {
+        DCHECK((member & view->target & view->voters & ~view->arbiters) != 0);
+    } else if (move.change == GROUP_ADD_LEARNER) {
+        DCHECK(member == 0);
+        DCHECK(has_quorum(view, view->voters));
+    } else if (move.change == GROUP_PROMOTE) {
+        DCHECK((member & view->target & view->caught_up & ~view->voters) != 0);
+        DCHECK(has_quorum(view, view->voters | member));
+        DCHECK(map_has_configuration(view));
+    } else {
+        bool has_copy = (member & view->voters & ~view->lost & ~view->dead) != 0;
+
+        DCHECK(has_quorum(view, view->voters & ~member));
+        DCHECK((member & view->target & ~view->lost) == 0);
+        DCHECK(move.kind == MOVE_VERIFY || !has_copy || may_take_copy(view, round, move.server));
+    }
+}
+
 struct move move_next(const struct site_map *map, const struct group_state *state,
                       const uint64_t *lost, uint32_t lost_count, const struct move_round *round)
 {
@@ -202,7 +235,8 @@ struct move move_next(const struct site_map *map, const struct group_state *stat
     (void)(find_removal(&view, (view.all & ~view.voters & ~view.holders) | view.lost, &move) ||
            find_addition(&view, &move) || find_promotion(&view, &move) ||
            find_surplus(&view, round, &move));
-    DCHECK(move.kind == MOVE_NONE || move.server != state->server);
+    if (move.kind != MOVE_NONE)
+        check_step(&view, round, move);
     return move;
 }
 

@@ -438,6 +438,23 @@ static bool find_step(const struct survey *survey, struct planner_move *ret_move
     return true;
 }
 
+/* Check the invariants of planner.h for a step that has not been made yet. */
+static void check_step(const struct survey *survey, const struct planner_move *move)
+{
+    uint32_t g = move->group, target = survey->map->groups[g].target;
+
+    DCHECK(site_count(move->from) <= 1);
+    DCHECK(site_count(move->to) <= 1);
+    DCHECK((move->from & ~target) == 0);
+    DCHECK((move->from | move->to) == 0 || has_quorum(survey, g));
+    if (move->to != 0) {
+        DCHECK((move->to & candidates(survey, g)) != 0);
+        DCHECK(!is_busy(survey, (uint32_t)__builtin_ctz(move->to), g));
+    } else {
+        DCHECK(move->from == 0 || site_count(target) > wanted(survey->map, &survey->sets, g));
+    }
+}
+
 bool planner_step(struct site_map *map, const struct planner_facts *facts,
                   struct planner_move *ret_move)
 {
@@ -447,11 +464,10 @@ bool planner_step(struct site_map *map, const struct planner_facts *facts,
 
     if (!find_step(&survey, ret_move, &leader))
         return false;
+    check_step(&survey, ret_move);
     group = &map->groups[ret_move->group];
     group->target = (group->target & ~ret_move->from) | ret_move->to;
     group->leader = leader;
-    DCHECK(site_count(ret_move->from) <= 1);
-    DCHECK(site_count(ret_move->to) <= 1);
     DCHECK((group->target & ~survey.sets.arbiters & site_bit(leader)) != 0);
     return true;
 }

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 
 #include "node/cluster/meta/meta_internal.h"
+#include "storage/base/check.h"
 #include "storage/base/log_line.h"
 #include "storage/disk/twin.h"
 
@@ -88,6 +89,9 @@ static void save_done(struct pool_job *job)
     struct save_task *task = CONTAINER_OF(job, struct save_task, job);
     struct meta *meta = task->meta;
 
+    DCHECK(meta->saving);
+    DCHECK(task->applied >= meta->saved);
+    DCHECK(task->applied <= meta->state.applied);
     meta->saving = false;
     if (task->err != ERR_OK) {
         log_error("failed to save the meta group's state, which remains in the log: %s",

@@ -9,6 +9,7 @@
 #include <string.h>
 
 #include "node/cluster/meta/meta_internal.h"
+#include "storage/base/check.h"
 
 enum err meta_propose(struct meta *meta, enum entry_kind kind, const struct bytes *body,
                       uint64_t *ret_index)
@@ -42,6 +43,11 @@ void meta_order_end(struct meta *meta, struct order_request *request, enum err e
 
 void meta_order_wait(struct meta *meta, struct order_request *request)
 {
+    /* meta_order_applied() looks only at the first order, and only once for each entry. */
+    DCHECK(request->wait_index > meta->state.applied);
+    DCHECK(meta->orders == NULL ||
+           CONTAINER_OF(meta->orders_end, struct order_request, next)->wait_index <
+               request->wait_index);
     request->next = NULL;
     *meta->orders_end = request;
     meta->orders_end = &request->next;

@@ -7,6 +7,7 @@
 
 #include "client/common/protocol/level.h"
 #include "node/cluster/meta/meta_internal.h"
+#include "storage/base/check.h"
 #include "storage/base/log_line.h"
 
 static enum err op_open(struct replica *replica)
@@ -95,6 +96,7 @@ static void op_take(void *machine)
     struct node *node = meta->replica->worker->node;
     struct meta_state before = meta->state;
 
+    DCHECK(!meta->saving);
     /* If the file is the one that this replica saved, the state in memory is at least as new. Going
      * back would show workers a retention or a permission that has since been changed. */
     if (meta->loaded->applied != meta->saved) {
@@ -179,10 +181,23 @@ static bool op_release(void *machine)
     return !meta->saving;
 }
 
+/* Nothing of a leadership outlasts it, since the next leader may replace its entries. */
+static void check_leadership(const struct meta *meta)
+{
+    bool leads = meta->replica->led_since_ms != 0;
+
+    DCHECK(leads || meta->waiting == NULL);
+    DCHECK(leads || meta->orders == NULL);
+    DCHECK(leads || !meta->grants_leases);
+    DCHECK(meta->site_proposed <= meta->replica->last_proposed);
+    DCHECK(meta->documents_proposed <= meta->replica->last_proposed);
+}
+
 static void op_tick(void *machine, const struct board_group *status, uint64_t now_ms)
 {
     struct meta *meta = machine;
 
+    check_leadership(meta);
     meta_tick(meta, now_ms);
     tell_current(meta->replica, &status->group);
 }

@@ -10,6 +10,7 @@
 #include "node/cluster/membership/placement.h"
 #include "node/cluster/repair/rejoin_internal.h"
 #include "node/cluster/shard/shard.h"
+#include "storage/base/check.h"
 #include "storage/base/fault.h"
 #include "storage/base/log_line.h"
 #include "storage/compaction/manifest.h"
@@ -254,6 +255,8 @@ enum err rejoin_files_fetch(struct rejoin_thread *thread, struct manifest *manif
  * rejoin list has to record that first. */
 enum err rejoin_files_touch(struct rejoin_thread *thread, uint32_t group, uint64_t index)
 {
+    /* After a crash, only the list keeps the group from starting with a part of the new state. */
+    DCHECK(rejoin_is_staging(thread->rejoin, group));
     thread->groups[group].touched = true;
     if (rejoin_state_of(thread, group) != REJOIN_BEHIND || index > thread->groups[group].own.last)
         return ERR_OK;

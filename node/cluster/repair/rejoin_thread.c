@@ -9,6 +9,7 @@
 #include "node/cluster/replica/replica.h"
 #include "node/cluster/shard/shard.h"
 #include "storage/base/backoff.h"
+#include "storage/base/check.h"
 #include "storage/base/clk.h"
 #include "storage/base/fault.h"
 #include "storage/base/log_line.h"
@@ -103,8 +104,12 @@ static enum err unlist(struct rejoin_thread *thread, uint32_t group)
 {
     struct rejoin *rejoin = thread->rejoin;
     struct rejoin_group *shown = &rejoin->groups[group];
-    enum err err = set_state(thread, group, REJOIN_NOT);
+    enum err err;
 
+    /* In any other state, only the list knows that the replica may have forgotten a promise. */
+    DCHECK(rejoin_state_of(thread, group) == REJOIN_READY ||
+           rejoin_state_of(thread, group) == REJOIN_JOINING);
+    err = set_state(thread, group, REJOIN_NOT);
     if (err != ERR_OK)
         return err;
     (void)pthread_mutex_lock(&rejoin->lock);
@@ -157,8 +162,11 @@ static bool is_needed(const struct rejoin_thread *thread, uint32_t group)
 static enum err delete_replica(struct rejoin_thread *thread, uint32_t group)
 {
     bool had_log = thread->groups[group].own.last != 0;
-    enum err err = rejoin_files_delete(thread->node, shard_of_group(group));
+    enum err err;
 
+    DCHECK(rejoin_state_of(thread, group) == REJOIN_JOINING);
+    DCHECK(!is_wanted(thread, group));
+    err = rejoin_files_delete(thread->node, shard_of_group(group));
     if (err == ERR_OK && FAULT("rejoin.drop"))
         err = err_set(ERR_IO, "injected before the log's record");
     if (err == ERR_OK)
@@ -377,6 +385,7 @@ static enum err start_staged(struct rejoin_thread *thread, uint32_t group)
     struct rejoin_entry entry = work->staged;
     enum err err;
 
+    DCHECK(entry.state == REJOIN_READY);
     work->staged = (struct rejoin_entry){0};
     err = start(thread, group, entry, entry.index, entry.index);
     if (err != ERR_OK)
@@ -413,6 +422,7 @@ static void copy(struct rejoin_thread *thread, uint32_t group)
     uint32_t files = work->fetched;
     enum err err;
 
+    DCHECK(thread->copying == UINT32_MAX);
     if (work->leader_ms == 0)
         work->leader_ms = worker_now_ms();
     thread->copying = group;

@@ -10,11 +10,23 @@
 
 #include "node/cluster/repair/state/rejoin.h"
 #include "node/cluster/replica/replica_internal.h"
+#include "storage/base/check.h"
 #include "storage/base/clk.h"
 #include "storage/base/log_line.h"
+#include "storage/base/sm.h"
+
+/* The phases that may follow each one. A phase follows itself when it is first published, and
+ * when a stopped replica has dropped its log. */
+static const uint32_t next_phases[] = {
+    [REPLICA_RUNNING] = SM_TO(REPLICA_RUNNING) | SM_TO(REPLICA_HELD) | SM_TO(REPLICA_CLOSING),
+    [REPLICA_HELD] = SM_TO(REPLICA_RUNNING) | SM_TO(REPLICA_CLOSING),
+    [REPLICA_CLOSING] = SM_TO(REPLICA_STOPPED),
+    [REPLICA_STOPPED] = SM_TO(REPLICA_STOPPED) | SM_TO(REPLICA_RUNNING),
+};
 
 static void set_phase(struct replica *replica, enum replica_phase phase)
 {
+    DCHECK((next_phases[replica->phase] & SM_TO(phase)) != 0);
     replica->phase = phase;
     atomic_store(&replica->worker->node->absent[replica->number],
                  phase != REPLICA_RUNNING || replica->is_arbiter);
@@ -27,6 +39,7 @@ static void report_stopped(struct replica *replica)
 
     set_phase(replica, REPLICA_STOPPED);
     group_state(replica->group, &state);
+    DCHECK(!state.leading);
     rejoin_stopped(replica->worker->node->rejoin, &state);
 }
 
@@ -141,6 +154,7 @@ enum err replica_end_hold(struct replica *replica)
 {
     enum err err;
 
+    DCHECK(replica->phase == REPLICA_HELD);
     if (rejoin_is_staging(replica->worker->node->rejoin, replica->number)) {
         replica_close(replica);
         return ERR_OK;

@@ -15,6 +15,7 @@
 #include "node/worker/spill.h"
 #include "replication/raft/group_timeout.h"
 #include "replication/raft/raft_wire.h"
+#include "storage/base/check.h"
 #include "storage/base/clk.h"
 #include "storage/base/log_line.h"
 #include "storage/base/probe.h"
@@ -64,6 +65,14 @@ static bool io_send_queued(void *ctx, struct group *group, uint64_t to)
            links_queued(replica->worker->links, to, replica->number);
 }
 
+static bool is_committed_and_durable(const struct group *group, uint64_t index)
+{
+    struct group_state state;
+
+    group_state(group, &state);
+    return index <= state.commit && index <= state.durable;
+}
+
 static enum err io_apply(void *ctx, struct group *group, uint64_t index, uint64_t term,
                          struct buf *payload)
 {
@@ -71,8 +80,11 @@ static enum err io_apply(void *ctx, struct group *group, uint64_t index, uint64_
     uint64_t begin_ns;
     enum err err;
 
-    (void)group;
     (void)term;
+    DCHECK(replica_runs(replica));
+    /* The state machine acknowledges whatever it applies. */
+    DCHECK(is_committed_and_durable(group, index));
+    DCHECK(index == replica_progress(replica).applied + 1);
     if (replica->startup.done)
         return replica->ops->apply(replica->machine, index, payload);
     begin_ns = clk_now_ns();
@@ -225,6 +237,7 @@ enum err replica_new(struct worker *worker, uint32_t number, const struct replic
 
 void replica_free(struct replica *replica)
 {
+    DCHECK(replica->reads == NULL);
     if (replica->group != NULL)
         group_free(replica->group);
     if (replica->machine != NULL)

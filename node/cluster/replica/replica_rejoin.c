@@ -11,6 +11,7 @@
 #include "node/cluster/repair/state/rejoin.h"
 #include "node/cluster/replica/replica_internal.h"
 #include "replication/raft/group_alone.h"
+#include "storage/base/check.h"
 #include "storage/base/types.h"
 
 enum {
@@ -122,6 +123,9 @@ static enum err serve_state(struct replica *replica, struct piece_request *reque
                                                                group.peers[i].server));
     }
     if (request->piece.number != FETCH_WANTS_STATE && state.leads) {
+        DCHECK(request->piece.kind != FETCH_KIND_STATE ||
+               request->piece.number != FETCH_WANTS_ADMISSION ||
+               move_admits(&group, request->from));
         err = make_offer(replica);
         if (err != ERR_OK)
             return err;

@@ -4,9 +4,31 @@
 #include "node/cluster/replica/replica_internal.h"
 #include "node/cluster/replica/replica_verify.h"
 #include "replication/raft/group_timeout.h"
+#include "storage/base/check.h"
 #include "storage/base/clk.h"
 
 enum { SEEK_TURN_MS = 100 };
+
+/* Check what must hold outside the callbacks of the group, whose present state is `state`. */
+static void check_invariants(const struct replica *replica, const struct group_state *state)
+{
+    bool runs = replica_runs(replica), leads = replica->led_since_ms != 0;
+
+    DCHECK(node_hosts(replica->worker->node, replica->number) == (runs && !replica->is_arbiter));
+    DCHECK(runs || !leads);
+    DCHECK(leads || !state->ready);
+    DCHECK(leads || replica->last_proposed == 0);
+    DCHECK(leads || replica->reads == NULL);
+    DCHECK(replica->last_proposed <= state->last);
+    DCHECK(replica->token_accepted <= replica->token_issued);
+    if (!runs)
+        return;
+    DCHECK(replica_progress(replica).applied == state->applied);
+    DCHECK(replica_progress(replica).saved <= state->applied);
+    /* The log gives up only what is saved. Entry 1, the first configuration, changes no state. */
+    DCHECK(state->snapshot <= max_u64(replica_progress(replica).saved, 1));
+    DCHECK(group_keep_after(replica->group) <= state->snapshot);
+}
 
 static void publish_status(struct replica *replica, const struct board_group *status)
 {
@@ -57,6 +79,7 @@ void replica_tick(struct replica *replica, uint64_t now_ms)
     THREAD_OWNED(&worker->owner);
     replica_lifecycle_tick(replica);
     group_state(replica->group, &status.group);
+    check_invariants(replica, &status.group);
     if (replica_runs(replica) && map != NULL)
         replica_check_removed(replica, map, &status.group);
     if (!replica_runs(replica)) {

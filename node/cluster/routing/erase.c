@@ -238,6 +238,8 @@ static void closed(uv_handle_t *handle)
 {
     struct erase *erase = handle->data;
 
+    for (uint32_t i = 0; i < LEGS; i++)
+        DCHECK(!erase->legs[i].out); /* The router would write to freed memory. */
     erase->worker->requests--;
     if (erase->done != NULL)
         erase->done(erase->ctx, &erase->outcome);

@@ -155,6 +155,7 @@ void shard_piece(struct shard *shard, struct piece_request *request)
     char name[STORE_FILE_NAME_SIZE];
     struct piece_task *task;
 
+    THREAD_OWNED(&shard->worker->owner);
     if (piece->kind == FETCH_KIND_FACTS) {
         answer_facts(shard, request);
         return;

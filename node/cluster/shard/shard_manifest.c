@@ -124,6 +124,7 @@ static void seal_finished(struct pool_job *job)
     struct shard *shard = task->shard;
 
     CHECK(shard->seals == task); /* Only the first task of the list runs. */
+    DCHECK(!shard->seal_delay.is_set);
     shard->seals = task->next;
     if (shard->seals == NULL)
         shard->seals_end = &shard->seals;

@@ -7,9 +7,80 @@
 #include "node/cluster/shard/shard_internal.h"
 #include "node/cluster/shard/shard_memory.h"
 #include "node/worker/memory.h"
+#include "storage/base/check.h"
 #include "storage/base/log_line.h"
 #include "storage/store_damage.h"
 #include "storage/store_marks.h"
+
+/* ---- Invariants ---------------------------------------------------------------------------- */
+
+static bool ends_at(struct write_request *const *link, struct write_request *const *end)
+{
+    while (*link != NULL)
+        link = &(*link)->next;
+    return link == end;
+}
+
+/* Whether the entry is one that this leader has proposed, and not applied yet. */
+static bool is_in_flight(const struct shard *shard, uint64_t index)
+{
+    return index <= shard->replica->last_proposed && index > store_applied_index(shard->store);
+}
+
+static bool writes_are_in_flight(const struct shard *shard)
+{
+    for (const struct write_request *write = shard->waiting; write != NULL; write = write->next) {
+        if (!is_in_flight(shard, write->wait_index))
+            return false;
+    }
+    return true;
+}
+
+static bool marks_are_in_flight(const struct shard *shard)
+{
+    for (const struct order_request *mark = shard->marks; mark != NULL; mark = mark->next) {
+        if (!is_in_flight(shard, mark->wait_index))
+            return false;
+    }
+    return true;
+}
+
+/* A delete may go on waiting after it is applied (shard_sweep.c). */
+static bool deletes_are_proposed(const struct shard *shard)
+{
+    for (const struct order_request *each = shard->deletes; each != NULL; each = each->next) {
+        if (each->wait_index > shard->replica->last_proposed)
+            return false;
+    }
+    return true;
+}
+
+/* Check what must hold between two turns of the worker. A follower has proposed nothing, so these
+ * also say that no request waits there for an entry. */
+static void check_invariants(const struct shard *shard)
+{
+    DCHECK(!shard->resuming);
+    DCHECK(ends_at(&shard->parked, shard->parked_end));
+    DCHECK(ends_at(&shard->waiting, shard->waiting_end));
+    DCHECK((shard->deletes == NULL) == (shard->deletes_end == &shard->deletes));
+    DCHECK((shard->seals == NULL) == (shard->seals_end == &shard->seals));
+
+    /* Every request waits for an event that will come. */
+    DCHECK(shard->parked == NULL || shard->declaring || shard->moving_ms != 0);
+    DCHECK(shard->parked != NULL || !shard->declaring);
+    DCHECK(shard->moved == NULL || shard->moving_ms != 0);
+    DCHECK(writes_are_in_flight(shard));
+    DCHECK(marks_are_in_flight(shard));
+    DCHECK(deletes_are_proposed(shard));
+    DCHECK(shard->seal_index == 0 || is_in_flight(shard, shard->seal_index));
+
+    /* The folder of a stopped replica belongs to the rejoin thread. */
+    DCHECK(shard->store != NULL || !replica_runs(shard->replica));
+    DCHECK(shard->store == NULL || shard->replica->phase != REPLICA_STOPPED);
+    DCHECK(shard->store != NULL || shard->tasks == 0);
+    DCHECK(shard->store != NULL || shard->seals == NULL);
+    DCHECK(shard->store != NULL || shard->removals.count == 0);
+}
 
 /* ---- Opening ------------------------------------------------------------------------------- */
 
@@ -135,6 +206,9 @@ static void op_close(void *machine)
 {
     struct shard *shard = machine;
 
+    DCHECK(shard->tasks == 0);
+    DCHECK(shard->seals == NULL);
+    DCHECK(shard->waiting == NULL);
     shard_memory_pass_turn(shard);
     shard_removal_drop(shard, UINT64_MAX);
     close_store(&shard->store);
@@ -165,6 +239,7 @@ static void op_take(void *machine)
 {
     struct shard *shard = machine;
 
+    DCHECK(shard->store == NULL);
     shard->store = shard->loaded;
     shard->loaded = NULL;
     atomic_store(&shard->cancel, false);
@@ -177,6 +252,7 @@ static bool op_release(void *machine)
     struct shard *shard = machine;
     struct scrub_list *scrub = shard->worker->node->scrub_list;
 
+    DCHECK(shard->replica->phase == REPLICA_CLOSING);
     atomic_store(&shard->cancel, true);
     shard_memory_pass_turn(shard);
     if (shard->tasks > 0)
@@ -286,6 +362,7 @@ static void op_end_turn(void *machine)
     shard_seal_resume(shard);
     shard_end_turn(shard);
     shard_query_end_turn(shard);
+    check_invariants(shard);
 }
 
 const struct replica_ops shard_replica_ops = {

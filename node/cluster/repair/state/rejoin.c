@@ -138,6 +138,8 @@ enum err rejoin_give_command(struct rejoin *rejoin, uint32_t group, enum rejoin_
     enum err err;
 
     (void)pthread_mutex_lock(&rejoin->lock);
+    DCHECK(rejoin->groups[group].stopped);
+    DCHECK(atomic_load(&rejoin->command) == 0 || rejoin->stopping);
     atomic_store(&rejoin->command, group << 8 | (uint32_t)order);
     wakeup_send(&node->workers[node_owner(node, group)].bell);
     while (atomic_load(&rejoin->command) != 0 && !rejoin->stopping)

@@ -11,6 +11,16 @@
 #include "storage/base/thread.h"
 #include "storage/catalog/catalog_run.h"
 
+/* The value that the shard's `items` must have. Under the lock. */
+static uint32_t count_items(const struct scrub_list *list, uint32_t shard)
+{
+    uint32_t count = 0;
+
+    for (const struct scrub_item *item = list->items; item != NULL; item = item->next)
+        count += item->shard == shard;
+    return count;
+}
+
 enum err scrub_list_init(struct scrub_list *list, uint32_t shard_count)
 {
     *list = (struct scrub_list){.shard_count = shard_count};
@@ -120,6 +130,7 @@ void scrub_report(struct scrub_list *list, uint32_t shard, const struct store_fi
         list->items = item;
         list->found++;
         atomic_fetch_add(&list->shards[shard].items, 1);
+        DCHECK(scrub_count(list, shard) == count_items(list, shard));
         (void)pthread_cond_signal(&list->wake);
     }
     (void)pthread_mutex_unlock(&list->lock);
@@ -164,6 +175,7 @@ void scrub_remove(struct scrub_list *list, struct scrub_item *item)
     }
     *at = item->next;
     CHECK(atomic_fetch_sub(&list->shards[item->shard].items, 1) > 0);
+    DCHECK(scrub_count(list, item->shard) == count_items(list, item->shard));
     segment_unref(item->segment);
     catalog_run_unref(item->run);
     free(item);
