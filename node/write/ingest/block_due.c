@@ -40,8 +40,10 @@ uint64_t block_due_ms(const struct block_pending *pending, const struct block_ex
     if (pending->follows_block)
         return UINT64_MAX;
     if (!pending->awaits_bodies && !is_paced && !limits->is_stopping &&
-        block_due_may_wait(pending->patience_ms, expected->patient_per_s))
+        block_due_may_wait(pending->patience_ms, expected->patient_per_s)) {
         due_ms = shared_commit_ms(pending, limits->wall_offset_ms);
+        DCHECK(due_ms <= pending->deadline_ms); /* Whatever the wall clock says. */
+    }
     /* Without prompt writers, waves would save few syncs and only add latency. */
     if (expected->has_prompt)
         due_ms = max_u64(due_ms, max_u64(expected->flight_end_ms, expected->prompt_end_ms));

@@ -27,6 +27,7 @@ static void batch_returned(struct worker *worker, void *arg)
     struct block_sender *sender = batch->origin;
 
     CHECK(batch->is_in_flight);
+    DCHECK(batch->is_settled);
     if (batch->share_count > 0)
         batch_settled(worker, batch);
     sender->bytes -= block_builder_bytes(batch->builder);
@@ -108,6 +109,7 @@ void block_sender_gather(struct block_sender *sender, struct block_batch *batch)
 {
     enum err err = block_sender_make_space(sender);
 
+    THREAD_OWNED(&sender->worker->owner);
     CHECK(sender->gather == NULL);
     CHECK(batch->next == NULL);
     if (err == ERR_OK)

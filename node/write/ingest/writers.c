@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "node/write/ingest/block_due.h"
+#include "storage/base/check.h"
 #include "storage/base/clk.h"
 
 enum {
@@ -116,6 +117,8 @@ void writers_begin(struct writers *writers, struct writer_timing *writer, uint32
     writer->streak = is_prompt && writer->patience_ms == 0
                          ? (uint8_t)min_u32(writer->streak + 1U, WRITERS_STREAK)
                          : 0;
+    DCHECK(writer->patience_ms <= delay_ms);
+    DCHECK(writer->patience_ms == 0 || writer->streak == 0);
     writer->pause_us = pause_us + 1;
     writer->responded_ns = 0;
     if (writer->patience_ms > 0)

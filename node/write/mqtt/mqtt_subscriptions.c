@@ -72,6 +72,7 @@ static void forget_filter(struct mqtt_subscriptions *all, uint32_t at)
 {
     struct mqtt_subscription *one = &all->link.of[at];
 
+    DCHECK(all->link.requests == 0); /* A request names its filter by its position. */
     mqtt_filters_remove(&all->held.filters, at);
     memmove(one, one + 1, (all->held.filters.count - at) * sizeof *one);
     all->has_changed = true;
@@ -229,6 +230,7 @@ static void subscribe(struct mqtt_subscriptions *all, uint32_t at, struct bytes 
     struct mqtt_subscription *one = &all->link.of[at];
     bool replaces = overlaps(all, at, is_obsolete), drains = all->link.version != MQTT_V5;
 
+    DCHECK(!all->awaits_save); /* The next leader must know every filter of the session. */
     if (replaces && !may_remove(&all->link))
         return;
     /* A filter that may exist is not tried, since that would end its subscription. */
