@@ -117,7 +117,7 @@ OTHER_CONDITIONS = {
     "refused: InfluxDB reads the number as nanoseconds": ["time > 1704845000", "time > 2024-01-10",
                                                           "time < now() - 30"],
     "refused: InfluxDB returns all rows, or none": ["time > -1h", "host = 1"],
-    "the same, with a warning": ["host = 'a' OR host = 'b' AND time > 1704845000s"],
+    "refused: InfluxDB applies the time range to both sides of OR": ["host = 'a' OR host = 'b' AND time > 1704845000s"],
     "InfluxDB intersects time ranges, even under OR": [
         "time > 1704844820s OR time < 1704844860s", "host = 'a' OR time > 1704845000s"],
     "integers divide as floats, as in SELECT": ["procs / 2 = 3.5"],

@@ -55,7 +55,7 @@ def test_any_condition_on_time_selects_the_rows_that_meet_it(site):
     dice, compared = random.Random(5), 0
     for _ in range(150):
         where = random_condition(dice, 3)
-        if "messages" in result(site, f"SELECT v FROM t WHERE {where}"):
+        if "both sides of OR" in result(site, f"SELECT v FROM t WHERE {where}").get("error", ""):
             continue
         code = where.replace(" = ", " == ").replace("AND", "and").replace("OR", "or")
         times = [t for t, host in ROWS if eval(code, {"time": t, "v": t, "host": host})]
@@ -77,10 +77,13 @@ def test_two_time_ranges_reach_windows_limits_and_subqueries(site):
     assert values(site, f"SELECT s FROM (SELECT sum(v) AS s FROM t GROUP BY time(10ns)) {where}") == [[0, 9], [30, 99]]
 
 
-def test_a_range_on_one_side_of_or_applies_to_both_with_a_warning(site):
-    found = result(site, "SELECT v FROM t WHERE host = 'a' OR host = 'b' AND time > 55")
-    assert found["series"][0]["values"] == [[57, 57], [58, 58]]
-    assert "applies to both sides of OR" in found["messages"][0]["text"]
+@pytest.mark.parametrize("statement", ["SELECT v FROM t WHERE {}", "SELECT v FROM (SELECT v FROM t WHERE {})",
+                                       "SELECT v INTO copy FROM t WHERE {} GROUP BY *", "SHOW SERIES WHERE {}"])
+def test_a_range_on_one_side_of_or_needs_parentheses(site, statement):
+    error = result(site, statement.format("host = 'a' OR host = 'b' AND time > 55"))["error"]
+    assert "write (a OR b) AND time" in error
+    assert values(site, "SHOW MEASUREMENTS WITH MEASUREMENT = copy") == []
+    assert values(site, "SELECT v FROM t WHERE (host = 'a' OR host = 'b') AND time > 55") == [[57, 57], [58, 58]]
 
 
 def test_show_honours_time_ranges_joined_by_or(site):

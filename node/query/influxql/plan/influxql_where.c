@@ -115,9 +115,9 @@ struct split {
     struct range bounds; /* Of the whole condition. */
 };
 
-/* Whether an OR has the form host = 'a' OR host = 'b' AND time > x. Dashboards append their time
- * range without parentheses, and rely on InfluxDB to apply it to every operand. Parentheses around
- * the operand that has the range say that it is its own. */
+/* Whether an OR has the form host = 'a' OR host = 'b' AND time > x. InfluxDB applies the time range
+ * to every operand, and SQL only to its own. Parentheses around the operand that has the range say
+ * that it is its own. */
 static bool shares_bounds(const struct influxql_expr *list)
 {
     uint32_t timed = 0;
@@ -130,6 +130,17 @@ static bool shares_bounds(const struct influxql_expr *list)
         timed += found != ON_OTHERS;
     }
     return timed == 1;
+}
+
+static enum err refuse_shared_bounds(const struct influxql_statement *statement)
+{
+    if (statement->kind == INFLUXQL_DELETE)
+        return err_set(ERR_INVALID,
+                       "it is ambiguous whether the time range applies to both sides of OR, "
+                       "and nothing was deleted: write (a OR b) AND time > ...");
+    return err_set(ERR_INVALID,
+                   "it is ambiguous whether the time range applies to both sides of OR: write "
+                   "(a OR b) AND time > ... if it does, and otherwise a OR (b AND time > ...)");
 }
 
 /* Validate a condition, and find a time range that contains all rows that can meet it. */
@@ -150,13 +161,9 @@ static enum err find_bounds(const struct split *split, const struct influxql_exp
     if (!influxql_tree_is_list(expr))
         return check_operand(expr);
     if (unites && !under_or && shares_bounds(expr)) {
-        if (split->with->statement->kind == INFLUXQL_DELETE)
-            return err_set(ERR_INVALID,
-                           "it is ambiguous whether the time range applies to both sides of OR, "
-                           "and nothing was deleted: write (a OR b) AND time > ...");
-        influxql_response_warn(split->with->response,
-                               "the time range applies to both sides of OR, as in InfluxDB: write "
-                               "(a OR b) AND time > ..., or give each side its own time range");
+        /* A continuous query of an earlier release may have this form, and keeps its meaning. */
+        if (split->with->pin == NULL)
+            return refuse_shared_bounds(split->with->statement);
         unites = false;
     }
     for (const struct influxql_expr *one = expr->first; one != NULL && err == ERR_OK;

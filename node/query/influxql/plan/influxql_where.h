@@ -5,8 +5,8 @@
  *             once                                            for each table
  *
  * The bounds enclose all time ranges of the condition. Comparisons of time that the bounds do not
- * decide, such as ranges joined by OR, go to the filter. One form keeps InfluxDB's meaning, with a
- * warning: in `a OR b AND time > x`, the time range applies to `a` too. A DELETE refuses it.
+ * decide, such as ranges joined by OR, go to the filter. `a OR b AND time > x` is refused, because
+ * InfluxDB applies the time range to `a` too, against the precedence of the operators.
  *
  * A name is a field if the table has such a field, and a tag otherwise; `_name` is the table.
  * Conditions on tags alone use the series index where possible, and host = 'a' OR host = 'b' OR ...

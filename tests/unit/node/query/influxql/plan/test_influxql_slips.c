@@ -274,8 +274,11 @@ Test(slips, parentheses_keep_a_time_range_on_one_side_of_or)
         strstr(run("SELECT sum(bar) FROM pump WHERE id = '1' OR (id = '2' AND time > now() - 1h)"),
                ",3.0]]"));
     cr_assert_not_null(
-        strstr(run("SELECT sum(bar) FROM pump WHERE id = '1' OR id = '2' AND time > now() - 1h"),
+        strstr(run("SELECT sum(bar) FROM pump WHERE (id = '1' OR id = '2') AND time > now() - 1h"),
                ",2.0]]"));
+    cr_assert_not_null(
+        strstr(run("SELECT sum(bar) FROM pump WHERE id = '1' OR id = '2' AND time > now() - 1h"),
+               "ambiguous"));
 }
 
 /* Returns the error's detail, or else "confirmed" or "passes". */

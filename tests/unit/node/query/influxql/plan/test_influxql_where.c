@@ -25,10 +25,28 @@ static void translate(const char *text, FILE *out)
         fprintf(out, "[%" PRId64 ",%" PRId64 ") ", query.from_ns, query.to_ns);
     for (uint32_t i = 0; i < query.where_count; i++)
         fprintf(out, "%s%s%s ", query.where[i].name, ops[query.where[i].op], query.where[i].value);
-    fprintf(out, "%s%s", query.filter.size > 0 ? "filter " : "",
-            response.warning_count > 0 ? "hint " : "");
+    fputs(query.filter.size > 0 ? "filter " : "", out);
+    cr_assert_eq(response.warning_count, 0);
     job_memory_free(&env.memory, memory);
     cr_assert_eq(env.memory.used, 0);
+    influxql_statement_fini(&statement);
+}
+
+Test(influxql_where, only_a_stored_continuous_query_spreads_its_time_range_over_or)
+{
+    struct token token = token_first(
+        slice_from_text("SELECT f INTO u FROM t WHERE a = 'x' OR a = 'y' AND time = 5"));
+    struct job_env env = {.now_ns = 1000};
+    struct influxql_statement statement;
+    struct influxql_job with = {.statement = &statement, .env = &env};
+    struct influxql_pin pin = {.to_ns = 1000};
+    struct influxql_where where;
+
+    cr_assert_eq(influxql_statement_read(&token, NULL, &statement), ERR_OK);
+    cr_assert_eq(influxql_where_split(&with, statement.clauses.where, NULL, &where), ERR_INVALID);
+    with.pin = &pin;
+    cr_assert_eq(influxql_where_split(&with, statement.clauses.where, NULL, &where), ERR_OK);
+    cr_assert(where.from_ns == 5 && !where.filters_time);
     influxql_statement_fini(&statement);
 }
 
@@ -50,7 +68,7 @@ Test(influxql_where, what_the_index_can_do_is_not_left_to_the_filter)
         {"time > 2 AND (time < 5 OR time < 9) AND a = 'x'", "[3,9) a=x "},
         {"time > 8 AND time < 2 OR time = 5", "[5,6) "},
         {"a = 'x' AND time = 5 OR a = 'y' AND time = 5", "[5,6) a=~^(x|y)$ "},
-        {"a = 'x' OR a = 'y' AND time = 5", "[5,6) a=~^(x|y)$ hint "},
+        {"(a = 'x' OR a = 'y') AND time = 5", "[5,6) a=~^(x|y)$ "},
         {"a = 'x' OR (a = 'y' AND time = 5)", "[-9223372036854775808,9223372036854775807) filter "},
     };
     char text[100], found[100];
