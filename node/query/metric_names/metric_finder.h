@@ -17,8 +17,8 @@ enum { METRIC_BATCH_MAX = 64 }; /* The most fields that are queried at once. */
 
 /** What a request does with a name that fits several fields or tags. */
 struct metric_ambiguity {
-    /* It fails. Otherwise it is only logged, which suits a request that returns all series as they
-     * are, and computes nothing. */
+    /* It fails. Otherwise it fails only if its series would mix them up, which suits a request that
+     * returns all series as they are, and computes nothing. */
     bool is_refused;
     const struct slice
         *listed; /* Borrowed: the classic labels that are used outside of matchers. */

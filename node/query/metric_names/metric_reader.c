@@ -2,7 +2,6 @@
 
 #include "node/query/core/row_reader.h"
 #include "storage/base/clk.h"
-#include "storage/base/log_line.h"
 #include "storage/block/key_map.h"
 #include "storage/text/quote.h"
 
@@ -10,7 +9,6 @@ enum {
     SOURCE_BYTES = 1024 * 1024, /* The memory that each field of a batch needs. */
     STEP_WORK = 1 << 16,        /* The samples that one step of the job returns. */
     SERIES_WORK = 16,           /* A series counts as this many, for each source. */
-    CLASH_LOG_MS = 60000,
     ORIGIN_SLOTS = 64,
 };
 
@@ -61,6 +59,7 @@ struct metric_reader {
     struct origin {
         uint64_t label, tag; /* Hashes: of a metric's label, and of the tag that it came from. */
     } origins[ORIGIN_SLOTS]; /* Recent ones. */
+    uint32_t origin_at;      /* The slot that the next new label takes. */
 };
 
 static enum err end_step(enum job_next how, enum job_next *next)
@@ -414,16 +413,28 @@ static enum err advance_search(struct metric_reader *reader, struct job_env *env
     return ERR_OK;
 }
 
-/* Log a warning if a label comes from a different tag than in an earlier series of the field,
- * because the client would take the two tags for one. A label's value points into its tag, which
- * identifies it. */
-static void check_origins(struct metric_reader *reader, const struct order_tags *tags)
+/* Remember the origin of a label. Returns false if the label has come from another tag before. */
+static bool keeps_origin(struct metric_reader *reader, struct origin origin)
+{
+    for (uint32_t i = 0; i < ORIGIN_SLOTS; i++) {
+        if (reader->origins[i].label == origin.label)
+            return reader->origins[i].tag == origin.tag;
+    }
+    reader->origins[reader->origin_at] = origin;
+    reader->origin_at = (reader->origin_at + 1) % ORIGIN_SLOTS;
+    return true;
+}
+
+/* Fail if a label comes from a different tag than in an earlier series of the field, because the
+ * client would take the two tags for one. A label's value points into its tag, which identifies
+ * it. */
+static enum err check_origins(struct metric_reader *reader, const struct order_tags *tags)
 {
     const struct metric_entry *entry = reader->entry;
 
     for (uint32_t i = 0; i < reader->labels.count; i++) {
         struct tag label = reader->labels.labels[i];
-        struct origin origin, *slot;
+        struct origin origin;
         uint32_t at = 0;
 
         if (memchr(label.name.data, '_', label.name.size) == NULL)
@@ -435,15 +446,14 @@ static void check_origins(struct metric_reader *reader, const struct order_tags 
         origin.label = key_hash(label.name.data, label.name.size) +
                        (uint64_t)(entry - reader->finder.list.entries);
         origin.tag = key_hash(tags->tags[at].name.data, tags->tags[at].name.size);
-        slot = &reader->origins[origin.label % ORIGIN_SLOTS];
-        if (slot->label == origin.label && slot->tag != origin.tag)
-            log_every(CLASH_LOG_MS, LOG_WARN,
-                      "prometheus: \"%s\" and another tag of \"%s\" are both sent as the label %s, "
-                      "so their series may merge: rename one of them",
-                      quote(tags->tags[at].name).text, quote(slice_from_text(entry->table)).text,
-                      quote(label.name).text);
-        *slot = origin;
+        if (!keeps_origin(reader, origin))
+            return err_set(ERR_INVALID,
+                           "two tags would be sent as one label, so select the series of only one, "
+                           "or rename it: %s is \"%s\" and another tag of \"%s\"",
+                           quote(label.name).text, quote(tags->tags[at].name).text,
+                           quote(slice_from_text(entry->table)).text);
     }
+    return ERR_OK;
 }
 
 static enum err next_series(struct metric_reader *reader, struct job_env *env, enum job_next *next)
@@ -465,7 +475,7 @@ static enum err next_series(struct metric_reader *reader, struct job_env *env, e
                     metric_list_converts(reader->spec.scope, reader->entry, reader->spec.labels),
                     &reader->labels);
     if (!reader->spec.ambiguity.is_refused && reader->entry->converts)
-        check_origins(reader, tags);
+        return check_origins(reader, tags);
     return ERR_OK;
 }
 

@@ -95,11 +95,19 @@ def test_federation_keeps_tables_of_values_apart(node):
     assert names('{"温"}', '{"湿"}') == names('{__name__=~"温|湿"}') == ["U___6e29_", "U___6e7f_"]
 
 
-def test_federation_logs_two_tags_that_become_one_label(node):
+def test_federation_and_remote_read_refuse_two_tags_that_become_one_label(node):
+    def federate(selector):
+        return node.get("/federate?" + urllib.parse.urlencode({"db": "tags", "match[]": selector}), node.http)
+
     write(node, "tags", ["apart,车间=a,设备=1 v=1", "apart,车间=b,设备=1 v=1", "two,a.b=1 v=1", "two,a-b=1 v=2"])
-    for metric in "apart_v", "two_v":
-        assert node.get(f"/federate?db=tags&match[]={metric}", node.http)[0] == 200
-    assert 'another tag of "two" are both sent as the label a_b' in node.log.read_text()
+    assert federate("apart_v")[0] == 200
+    status, text = federate("two_v")
+    assert status == 400 and "two tags would be sent as one label" in text and 'another tag of "two"' in text, text
+    message = wire.pack(wire.read_message([[("__name__", "=", "two_v")]], False))
+    response = wire.send(node.http, "/api/v1/read?db=tags", message, {})
+    assert response.status == 400 and b"two tags would be sent as one label" in response.body
+    status, text = federate('two_v{"a.b"!=""}')
+    assert status == 200 and [line.split()[1] for line in text.splitlines() if line[0] != "#"] == ["1"], text
 
 
 def test_a_converted_name_follows_new_and_dropped_tables(node):
