@@ -13,16 +13,21 @@ static struct otlp_streams streams;
 static void run(uint32_t number)
 {
     (void)number;
-    for (uint32_t i = 1; i <= TURNS; i++)
-        CHECK(!otlp_streams_add(&streams, &(struct otlp_streams_point){.content = i, .time_ms = i},
-                                0));
+    for (uint32_t i = 1; i <= TURNS; i++) {
+        struct otlp_streams_point point = {.content = i, .time_ms = i};
+
+        CHECK(otlp_streams_admit(&streams, &point, 0));
+        otlp_streams_add(&streams, &point, 0);
+    }
 }
 
 int main(void)
 {
+    struct otlp_streams_point last = {.time_ms = TURNS + 1};
+
     threads_run(run);
-    (void)otlp_streams_add(&streams, &(struct otlp_streams_point){.time_ms = TURNS + 1}, 0);
-    CHECK(otlp_streams_add(&streams,
-                           &(struct otlp_streams_point){.content = 1, .time_ms = TURNS + 1}, 0));
+    otlp_streams_add(&streams, &last, 0);
+    last.content = 1;
+    CHECK(!otlp_streams_admit(&streams, &last, 0));
     return 0;
 }

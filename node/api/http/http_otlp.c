@@ -159,8 +159,7 @@ static void respond_stored(struct http_conn *conn, const struct ingest_result *r
         describe(result->errors, text);
     else
         (void)snprintf(text, sizeof text, "%s", result->warning);
-    /* A warning about streams has its own line, and must not displace the reason for a loss. */
-    if (result->error_count > 0 && (result->rejected > 0 || result->errors->line == 0))
+    if (result->error_count > 0)
         log_every(LOG_MS, LOG_WARN, "otlp: rejected %" PRIu64 " of %" PRIu64 " data points: %s",
                   rejected, result->points.count, text);
     if (is_json) {

@@ -52,8 +52,8 @@ struct samples {
     uint64_t declared_to;         /* Types were declared ahead up to this step of the source. */
     struct bytes marks;           /* Owned: an `enum mark` for each item up to the last point. */
     struct bytes preview;         /* Owned. */
-    uint64_t series_hash;         /* That of the current data point, with its database. */
-    bool is_minor_error; /* The listed error is about exemplars or streams, and yields to others. */
+    struct otlp_streams_point described; /* The current data point of OTLP. */
+    bool is_minor_error; /* The listed error is about exemplars, and yields to others. */
     char warning[ERR_DETAIL_MAX];
 };
 
@@ -308,26 +308,21 @@ static void report_exemplars(struct samples *samples)
     samples->is_minor_error = true;
 }
 
-/* Nothing says which of the streams is the right one, so the points of all are stored. */
-static void report_streams(struct samples *samples)
+static enum err refuse_stream(const struct samples *samples)
 {
     static const char text[] =
-        "several streams write to the same series, which mixes their values: give each process its "
+        "several streams write to the same series, so only one is stored: give each process its "
         "own service.instance.id, or add the attribute that tells them apart to otlp.promote, "
         "which is otel.scope.name for two libraries";
-    struct ingest_request *request = &samples->request;
     const struct series_source *source = &samples->message->source;
     const struct tag *identity = source->otlp.resource.identity;
 
     metric_add(METRIC_OTLP_CONFLICTS, 1);
     log_every(LOG_MS, LOG_WARN,
               "otlp: database \"%s\", job \"%s\", instance \"%s\", metric \"%s\": %s",
-              quote(request->database).text, quote(identity[0].value).text,
+              quote(samples->request.database).text, quote(identity[0].value).text,
               quote(identity[1].value).text, quote(source->point.name).text, text);
-    if (request->result.error_count > 0)
-        return;
-    ingest_reject(request, source->number, ERR_INVALID, text, source->point.name, 0);
-    samples->is_minor_error = true;
+    return err_set(ERR_INVALID, "%s", text);
 }
 
 /* The first row of a histogram that does not fit its bounds was accepted. */
@@ -419,15 +414,26 @@ static void declare_ahead(struct samples *samples)
     samples->declared_to = source.steps;
 }
 
-/* The first row of a data point of OTLP was accepted. */
-static void check_streams(struct samples *samples)
+static uint32_t began_s(const struct samples *samples)
+{
+    return (uint32_t)(samples->request.began_ns / NS_PER_S);
+}
+
+/* Fail if the current data point of OTLP would overwrite another, or mix with another stream. */
+static enum err check_point(struct samples *samples)
 {
     const struct series_source *source = &samples->message->source;
-    struct otlp_streams_point point =
-        otlp_describe(&source->otlp, &source->point, samples->series_hash);
+    struct slice database = samples->request.database;
+    uint64_t series = otlp_seen_series(&source->point) + key_hash(database.data, database.size);
+    enum err err =
+        otlp_seen_add(&samples->message->seen, series, source->point.time_ns, source->otlp.content);
 
-    if (otlp_streams_add(&streams, &point, (uint32_t)(samples->request.began_ns / NS_PER_S)))
-        report_streams(samples);
+    if (err != ERR_OK || samples->is_dry_run)
+        return err;
+    samples->described = otlp_describe(&source->otlp, &source->point, series);
+    if (!otlp_streams_admit(&streams, &samples->described, began_s(samples)))
+        return refuse_stream(samples);
+    return ERR_OK;
 }
 
 /* A sample of the current series was not stored. After ERR_END, it is still to be read. */
@@ -510,7 +516,7 @@ static void take_sample(struct samples *samples)
         if (source->point.is_rounded)
             metric_add(METRIC_OTLP_ROUNDED, 1);
         if (source->is_otlp && source->next_row == 1 && request->state.now == INGEST_OPEN)
-            check_streams(samples);
+            otlp_streams_add(&streams, &samples->described, began_s(samples));
     } else {
         if (err == ERR_END)
             source->series = before;
@@ -541,14 +547,8 @@ static bool next_series(struct samples *samples)
     if (source->item == SERIES_POINT && source->number > samples->marks.size &&
         is_final_pass(samples)) {
         mark_point(samples, source->number);
-        if (err == ERR_OK && source->is_otlp) {
-            struct slice database = samples->request.database;
-
-            samples->series_hash =
-                otlp_seen_series(&source->point) + key_hash(database.data, database.size);
-            err = otlp_seen_add(&samples->message->seen, samples->series_hash,
-                                source->point.time_ns, source->otlp.content);
-        }
+        if (err == ERR_OK && source->is_otlp)
+            err = check_point(samples);
     }
     if (err != ERR_OK)
         reject_series(samples, err);

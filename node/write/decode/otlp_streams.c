@@ -35,14 +35,14 @@ static bool advance(struct otlp_streams_span *span, const struct otlp_streams_po
     return true;
 }
 
-static bool add_own(struct otlp_streams_series *series, const struct otlp_streams_point *point)
+static void add_own(struct otlp_streams_series *series, const struct otlp_streams_point *point)
 {
     /* After a restart, a queue may deliver the old process's points between those of the new one.
      * They are all earlier than the new one's first. */
     bool has_returned = series->is_interrupted && series->others.first_ms <= point->time_ms;
 
     if (!advance(&series->own, point))
-        return false;
+        return;
     series->foreign_points = 0;
     series->is_interrupted = false;
     if (has_returned) {
@@ -52,72 +52,120 @@ static bool add_own(struct otlp_streams_series *series, const struct otlp_stream
         series->others = (struct otlp_streams_span){0};
         series->returns = 0;
     }
-    return has_returned && series->returns == RETURNS_MIN;
+}
+
+/* Whether a point of another stream shows that the owner has ended. */
+static bool succeeds(const struct otlp_streams_series *series,
+                     const struct otlp_streams_point *point)
+{
+    bool have_all_ended = series->returns == RETURNS_MIN &&
+                          point->time_ms - series->own.last_ms > FORGET_MS &&
+                          point->time_ms - series->others.last_ms > FORGET_MS;
+
+    if (have_all_ended)
+        return true;
+    return series->foreign_points + 1 >= ENDED_POINTS &&
+           llabs(point->time_ms - series->own.last_ms) > ENDED_MS;
 }
 
 static void add_foreign(struct otlp_streams_series *series, const struct otlp_streams_point *point)
 {
+    if (succeeds(series, point)) {
+        begin(series, point);
+        return;
+    }
     if (series->foreign_points < ENDED_POINTS)
         series->foreign_points++;
-    if (series->foreign_points == ENDED_POINTS &&
-        llabs(point->time_ms - series->own.last_ms) > ENDED_MS)
-        begin(series, point);
-    else if (point->time_ms >= series->own.first_ms && advance(&series->others, point))
+    if (point->time_ms >= series->own.first_ms && advance(&series->others, point))
         series->is_interrupted = true;
 }
 
-static bool add(struct otlp_streams_series *series, const struct otlp_streams_point *point)
+static bool admit(struct otlp_streams_series *series, const struct otlp_streams_point *point)
 {
-    bool is_conflict = overwrites(&series->own, point) || overwrites(&series->others, point);
-
-    if (point->stream == series->owner)
-        return add_own(series, point) || is_conflict;
-    add_foreign(series, point);
-    return is_conflict;
+    if (overwrites(&series->own, point))
+        return false;
+    if (series->returns < RETURNS_MIN)
+        return !overwrites(&series->others, point);
+    if (point->stream == series->owner || succeeds(series, point))
+        return true;
+    add_foreign(series, point); /* The series stays shared for as long as others try. */
+    return false;
 }
 
 /* ---- The table ----------------------------------------------------------------------------- */
 
-/* Senders repeat their series in a cycle. If each new series evicted an old one, a table that is
- * too small would never see any series twice. */
-static bool add_to_bucket(struct otlp_streams_bucket *bucket,
-                          const struct otlp_streams_point *point, uint32_t now_s)
+static uint32_t key_of(const struct otlp_streams_point *point)
 {
-    uint32_t key = (uint32_t)(point->series >> 32) | 1;
+    return (uint32_t)(point->series >> 32) | 1;
+}
+
+/* The way that has the point's series, or else a free one, or else the oldest. */
+static unsigned find_way(const struct otlp_streams_bucket *bucket,
+                         const struct otlp_streams_point *point)
+{
     unsigned oldest = 0;
 
     for (unsigned i = 0; i < OTLP_STREAMS_WAYS; i++) {
-        if (bucket->keys[i] == key) {
-            bool is_conflict = add(&bucket->series[i], point);
-
-            if (is_conflict)
-                bucket->since_s[i] = now_s;
-            return is_conflict;
-        }
-        if (bucket->keys[i] == 0 || bucket->since_s[i] < bucket->since_s[oldest])
+        if (bucket->keys[i] == key_of(point) || bucket->keys[i] == 0)
+            return i;
+        if (bucket->since_s[i] < bucket->since_s[oldest])
             oldest = i;
-        if (bucket->keys[i] == 0)
-            break;
     }
-    if (bucket->keys[oldest] == 0 || now_s > bucket->since_s[oldest] + OTLP_STREAMS_TURN_S) {
-        bucket->keys[oldest] = key;
-        bucket->since_s[oldest] = now_s;
-        begin(&bucket->series[oldest], point);
-    }
-    return false;
+    return oldest;
 }
 
-bool otlp_streams_add(struct otlp_streams *streams, const struct otlp_streams_point *point,
-                      uint32_t now_s)
+/* Returns NULL if another thread has the point's bucket. */
+static struct otlp_streams_bucket *try_lock(struct otlp_streams *streams,
+                                            const struct otlp_streams_point *point)
 {
     struct otlp_streams_bucket *bucket = &streams->buckets[point->series % OTLP_STREAMS_BUCKETS];
-    bool is_conflict;
 
-    /* Pairs with the release below. */
-    if (atomic_exchange_explicit(&bucket->is_locked, true, memory_order_acquire))
-        return false;
-    is_conflict = add_to_bucket(bucket, point, now_s);
-    /* Pairs with the acquire above. */
+    /* Pairs with the release in unlock(). */
+    return atomic_exchange_explicit(&bucket->is_locked, true, memory_order_acquire) ? NULL : bucket;
+}
+
+static void unlock(struct otlp_streams_bucket *bucket)
+{
+    /* Pairs with the acquire in try_lock(). */
     atomic_store_explicit(&bucket->is_locked, false, memory_order_release);
-    return is_conflict;
+}
+
+bool otlp_streams_admit(struct otlp_streams *streams, const struct otlp_streams_point *point,
+                        uint32_t now_s)
+{
+    struct otlp_streams_bucket *bucket = try_lock(streams, point);
+    bool is_admitted;
+    unsigned way;
+
+    if (bucket == NULL)
+        return true;
+    way = find_way(bucket, point);
+    is_admitted = bucket->keys[way] != key_of(point) || admit(&bucket->series[way], point);
+    if (!is_admitted)
+        bucket->since_s[way] = now_s;
+    unlock(bucket);
+    return is_admitted;
+}
+
+/* Senders repeat their series in a cycle. If each new series evicted an old one, a table that is
+ * too small would never see any series twice. */
+void otlp_streams_add(struct otlp_streams *streams, const struct otlp_streams_point *point,
+                      uint32_t now_s)
+{
+    struct otlp_streams_bucket *bucket = try_lock(streams, point);
+    struct otlp_streams_series *series;
+    unsigned way;
+
+    if (bucket == NULL)
+        return;
+    way = find_way(bucket, point);
+    series = &bucket->series[way];
+    if (bucket->keys[way] == key_of(point)) {
+        (point->stream == series->owner ? add_own : add_foreign)(series, point);
+    } else if (bucket->keys[way] == 0 || now_s > bucket->since_s[way] + OTLP_STREAMS_TURN_S) {
+        bucket->keys[way] = key_of(point);
+        bucket->since_s[way] = now_s;
+        begin(series, point);
+    }
+    unlock(bucket);
 }

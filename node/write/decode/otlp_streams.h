@@ -1,5 +1,5 @@
 /*
- * otlp_streams.h - finds different OTLP streams that write to one series, across requests.
+ * otlp_streams.h - keeps different OTLP streams from writing to one series, across requests.
  *
  * OpenTelemetry tells streams apart by their resource, scope and start time, most of which a series
  * lacks. Two processes can therefore share a series, and their counters then seem to reset all the
@@ -11,6 +11,7 @@
  *
  * One stream of each series is its *owner*, and all others are treated as one. The owner must
  * return three times, since an old process may send its last points after its successor has begun.
+ * From then on, only the owner is admitted, until it has ended. A point that overwrites never is.
  *
  * Memory   The caller's, about 1 MiB; zeroed is empty. If there are more series than fit, they take
  *          turns. A process has many series, and one of them is enough to find it.
@@ -60,9 +61,12 @@ struct otlp_streams {
     struct otlp_streams_bucket buckets[OTLP_STREAMS_BUCKETS];
 };
 
-/** Remember a point, and return whether it shows that several streams share its series. `now_s` is
- * from a monotonic clock. */
-bool otlp_streams_add(struct otlp_streams *streams, const struct otlp_streams_point *point,
+/** Whether a point may be stored. `now_s` is from a monotonic clock. */
+bool otlp_streams_admit(struct otlp_streams *streams, const struct otlp_streams_point *point,
+                        uint32_t now_s);
+/** Remember a point that was admitted, once it has passed the other checks too. A stream whose rows
+ * are rejected must not come to own a series. */
+void otlp_streams_add(struct otlp_streams *streams, const struct otlp_streams_point *point,
                       uint32_t now_s);
 
 #endif

@@ -148,11 +148,11 @@ def test_different_points_of_a_request_do_not_overwrite_each_other(site, encodin
     assert read(site, db) == {labels("m", a="1", b="2"): [(NOW - 1, bits(3)), (NOW, bits(1))]}
 
 
-def test_streams_that_share_a_series_across_requests_are_reported(site):
+def test_streams_that_share_a_series_across_requests_are_rejected(site):
     node = site.nodes[0]
     before = node.metric("millrace_otlp_conflicts_total")
 
-    def warnings(name, kind, steps, **members):
+    def rejections(name, kind, steps, **members):
         """Each step has a second, a value, a start time, resource attributes and the name of a scope."""
         found = []
         for second, value, start, resource, scope in steps:
@@ -160,20 +160,23 @@ def test_streams_that_share_a_series_across_requests_are_reported(site):
                                       **members)], {**resource, **OVEN})
             message["resourceMetrics"][0]["scopeMetrics"][0]["scope"] = {"name": scope}
             rejected, why = export(site, "streams", message, "json")
-            assert rejected == 0 and (not why or f'"{name}": several streams' in why), why
+            assert rejected == bool(why) and (not why or f'"{name}": several streams' in why), why
             found += [second] * bool(why)
         return found
 
-    forks = [(i, i, 1 + i % 2, {}, "s") for i in range(7)]
-    assert warnings("forks", "sum", forks) == [6]
-    assert warnings("pids", "gauge", [(i, i, 0, {"pid": i % 2}, "s") for i in range(7)]) == [6]
-    assert warnings("scopes", "gauge", [(i, i, 0, {}, "st"[i % 2]) for i in range(7)]) == [6]
-    assert warnings("clones", "gauge", [(0, 1, 0, {}, "s"), (0, 2, 0, {}, "s")]) == [0]
-    assert warnings("equal", "sum", [(0, 1, start, {}, "s") for start in (1, 1, 2)], aggregationTemporality=1) == [0]
-    assert warnings("deltas", "sum", forks, aggregationTemporality=1) == warnings("starts", "gauge", forks) == []
+    forks = [(i, i, 1 + i % 2, {}, "s") for i in range(9)]
+    assert rejections("forks", "sum", forks) == [7]
+    assert rejections("pids", "gauge", [(i, i, 0, {"pid": i % 2}, "s") for i in range(9)]) == [7]
+    assert rejections("scopes", "gauge", [(i, i, 0, {}, "st"[i % 2]) for i in range(9)]) == [7]
+    assert rejections("clones", "gauge", [(0, 1, 0, {}, "s"), (0, 2, 0, {}, "s")]) == [0]
+    assert rejections("equal", "sum", [(0, 1, start, {}, "s") for start in (1, 1, 2)], aggregationTemporality=1) == [0]
+    assert rejections("deltas", "sum", forks, aggregationTemporality=1) == rejections("starts", "gauge", forks) == []
     orders = [{"a": 1, "b": 2}, {"b": 2, "a": 1}]
-    assert warnings("order", "sum", [(i, i, 1, orders[i % 2], "s") for i in range(7)]) == []
-    assert len(read(site, "streams")[labels("forks", job="north/oven", instance="7")]) == 7
+    assert rejections("order", "sum", [(i, i, 1, orders[i % 2], "s") for i in range(9)]) == []
+    stored = read(site, "streams")
+    assert stored[labels("forks", job="north/oven", instance="7")] == [
+        (NOW + i * 1000, bits(i)) for i in range(9) if i != 7]
+    assert stored[labels("clones", job="north/oven", instance="7")] == [(NOW, bits(1))]
     assert node.metric("millrace_otlp_conflicts_total") == before + 5
     assert 'database "streams", job "north/oven", instance "7", metric "forks": several' in node.log.read_text()
     wait_until(lambda: "its own service.instance.id" in site.run("status").stdout, "the status is silent")

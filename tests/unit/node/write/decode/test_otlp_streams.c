@@ -7,12 +7,16 @@ enum { MINUTE = 60, HOUR = 3600 };
 
 static struct otlp_streams streams;
 
+/* Returns whether the point is rejected. */
 static bool add_to(uint64_t series, uint32_t stream, int64_t time_s, uint32_t now_s)
 {
     struct otlp_streams_point point = {key_hash(&series, sizeof series), stream, stream,
                                        (1700000000 + time_s) * 1000};
 
-    return otlp_streams_add(&streams, &point, now_s);
+    if (!otlp_streams_admit(&streams, &point, now_s))
+        return true;
+    otlp_streams_add(&streams, &point, now_s);
+    return false;
 }
 
 static bool add(uint32_t stream, int64_t time_s)
@@ -20,7 +24,7 @@ static bool add(uint32_t stream, int64_t time_s)
     return add_to(0, stream, time_s, 0);
 }
 
-/* Each letter is the next point of that stream. Returns the number of conflicts. */
+/* Each letter is the next point of that stream. Returns the number of rejected points. */
 static unsigned play(const char *letters, int64_t first_s, int64_t step_s)
 {
     unsigned conflicts = 0;
@@ -30,18 +34,41 @@ static unsigned play(const char *letters, int64_t first_s, int64_t step_s)
     return conflicts;
 }
 
-Test(otlp_streams, the_third_return_is_a_conflict_and_the_fix_ends_it)
+Test(otlp_streams, after_its_third_return_only_the_owner_is_admitted_until_the_fix)
 {
-    cr_assert_eq(play("ABABAB", 0, 30), 0);
-    cr_assert_eq(play("ABA", 180, 30), 2);
+    cr_assert_eq(play("ABABABA", 0, 30), 0);
+    cr_assert(add('B', 210) && add('C', 215));
+    cr_assert_not(add('A', 215), "a rejected point is not there to be overwritten");
     cr_assert_eq(play("AAAA", 270, HOUR), 0);
     cr_assert_eq(play("CAC", 4 * HOUR, 1), 0);
 }
 
+Test(otlp_streams, another_stream_takes_over_five_minutes_after_the_owner_has_ended)
+{
+    cr_assert_eq(play("ABABABA", 0, MINUTE), 0);
+    cr_assert_eq(play("BBBBB", 7 * MINUTE, MINUTE), 5);
+    cr_assert_eq(play("BBBCCC", 12 * MINUTE, MINUTE), 0);
+}
+
+Test(otlp_streams, a_new_stream_loses_nothing_long_after_a_conflict)
+{
+    cr_assert_eq(play("ABABABAB", 0, MINUTE), 1);
+    cr_assert_eq(play("CCCCC", 3 * HOUR, MINUTE), 0);
+}
+
+Test(otlp_streams, a_point_that_was_admitted_but_not_stored_leaves_no_trace)
+{
+    struct otlp_streams_point point = {.series = 1, .stream = 'A', .content = 1, .time_ms = 1000};
+
+    cr_assert(otlp_streams_admit(&streams, &point, 0));
+    point.content = 2;
+    cr_assert(otlp_streams_admit(&streams, &point, 0));
+}
+
 Test(otlp_streams, hourly_sensors_and_unequal_intervals_are_found)
 {
-    cr_assert_eq(play("ABABABA", 0, HOUR / 2), 1);
-    cr_assert_eq(play("CDDDDDDDCDDDDDDDCDDDDDDDCD", 10 * HOUR, 2 * MINUTE), 1);
+    cr_assert_eq(play("ABABABAB", 0, HOUR / 2), 1);
+    cr_assert_eq(play("CDDDDDDDCDDDDDDDCDDDDDDDCDC", 10 * HOUR, 2 * MINUTE), 1);
 }
 
 Test(otlp_streams, many_workers_are_found_again_after_all_have_restarted)
@@ -89,6 +116,7 @@ Test(otlp_streams, another_content_at_the_latest_time_is_a_conflict)
     cr_assert_not(add('A', 0) || add('B', 1));
     cr_assert(add('C', 0));
     cr_assert(add('C', 1));
+    cr_assert_not(add('A', 0) || add('B', 1), "the stored points can still be retried");
 }
 
 Test(otlp_streams, series_take_turns_in_a_full_table)
@@ -99,7 +127,7 @@ Test(otlp_streams, series_take_turns_in_a_full_table)
         uint32_t now_s = turn * (OTLP_STREAMS_TURN_S + 1);
         unsigned conflicts = 0;
 
-        for (uint32_t round = 0; round < 7; round++) {
+        for (uint32_t round = 0; round < 8; round++) {
             for (uint32_t i = 0; i < SERIES; i++)
                 conflicts += add_to(turn * SERIES + i, round % 2, round, now_s);
         }
