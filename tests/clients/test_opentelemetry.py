@@ -100,7 +100,7 @@ def test_sdk_retries_without_a_quorum(sdk, tmp_path, monkeypatch):
 
 def test_large_request(tmp_path):
     """A full body of histograms, while another client writes single rows to the same worker."""
-    point = otlp.point(10**12, {"id": 1}, count=160 * 2**40, positive={"bucketCounts": [2**40] * 160})
+    point = otlp.point(10**12, {"id": 1}, count=160 * 2**40, scale=3, positive={"bucketCounts": [2**40] * 160})
     one = field(2, otlp.protobuf(otlp.metric("h", "exponentialHistogram", [point]), "metric"))
     count, limit_mib = (2**25 - 16) // len(one), 768  # With much less memory, limits.body_bytes is lowered.
     with Cluster(tmp_path, nodes=1, workers=1, settings=f"memory: {{limit: {limit_mib}MiB}}\n") as site, \

@@ -253,8 +253,12 @@ void classic_ladder_add(struct classic_ladder *ladder, int64_t end, double count
  * Neither case is too narrow. */
 static enum classic_fit fit_of(const struct classic_ladder *ladder)
 {
-    if (ladder->beyond > 0 || (!ladder->range.has_zero && ladder->inner > 0.01 * ladder->count))
+    double below = ladder->range.has_zero ? 0 : ladder->inner;
+
+    if (ladder->beyond > 0.01 * ladder->count || below > 0.5 * ladder->count)
         return CLASSIC_OUTSIDE;
+    if (ladder->beyond > 0 || below > 0.01 * ladder->count)
+        return CLASSIC_OUTLIERS;
     if (ladder->range.is_default && ladder->count >= (double)NARROW_COUNT_MIN &&
         ladder->steps_per_index < 1 && ladder->tenth != INT64_MIN &&
         ladder->ninetieth != INT64_MIN &&
@@ -298,6 +302,17 @@ enum err classic_point_ladder(struct classic_point *point, const struct classic_
     return classic_point_check_count(point, total + *next, ladder->count);
 }
 
+void classic_point_drop_buckets(struct classic_point *point)
+{
+    uint32_t kept = 0;
+
+    for (uint32_t i = 0; i < point->row_count; i++) {
+        if (point->rows[i].kind != CLASSIC_BUCKET)
+            point->rows[kept++] = point->rows[i];
+    }
+    point->row_count = kept;
+}
+
 /* Move a value by a tenth in a direction, 1 or -1, and round it onward to two digits. */
 static double widen(double value, double direction)
 {
@@ -310,17 +325,22 @@ static double widen(double value, double direction)
 void classic_point_describe_fit(const struct classic_point *point, char text[ERR_DETAIL_MAX])
 {
     enum { SHOWN_MAX = 100 };
+    static const char *const problems[] = {
+        [CLASSIC_OUTSIDE] =
+            "the buckets are rejected, since the values lie outside the stored bounds",
+        [CLASSIC_OUTLIERS] =
+            "extreme quantiles are inexact, since a histogram has outliers beyond its bounds",
+        [CLASSIC_NARROW] =
+            "quantiles are inexact, since a histogram is too narrow for its stored bounds",
+    };
     char name[SHOWN_MAX + 1];
 
+    CHECK(point->fit != CLASSIC_FITS);
     /* The entry is meant to be copied, so a plain name is not cut as short as a quoted one. */
     if (point->name.size <= SHOWN_MAX && metric_name_is_classic(point->name, true))
         (void)snprintf(name, sizeof name, "%.*s", (int)point->name.size, point->name.data);
     else
         (void)snprintf(name, sizeof name, "%s", quote(point->name).text);
-    (void)snprintf(text, ERR_DETAIL_MAX,
-                   "quantiles are inexact, since %s: add %s=%g..%g to prometheus.histogram_ranges",
-                   point->fit == CLASSIC_OUTSIDE
-                       ? "a histogram has values outside its stored bounds"
-                       : "a histogram is too narrow for its stored bounds",
-                   name, widen(point->lowest, -1), widen(point->highest, 1));
+    (void)snprintf(text, ERR_DETAIL_MAX, "%s: add %s=%g..%g to prometheus.histogram_ranges",
+                   problems[point->fit], name, widen(point->lowest, -1), widen(point->highest, 1));
 }

@@ -38,8 +38,11 @@ struct classic_row {
 /** Whether the bounds of a ladder preserve the quantiles of a histogram. */
 enum classic_fit {
     CLASSIC_FITS,
-    CLASSIC_OUTSIDE, /* A value is beyond the bounds, or 1% of them lie between 0 and the range. */
-    CLASSIC_NARROW,  /* The middle 80% of the values span at most one default bucket's width. */
+    /* Over 1% of the values are beyond the bounds, or over half lie between 0 and the range. The
+     * usual quantiles would be wrong by any amount, so the buckets must not be stored. */
+    CLASSIC_OUTSIDE,
+    CLASSIC_OUTLIERS, /* Any value is beyond the bounds, or over 1% lie between 0 and the range. */
+    CLASSIC_NARROW,   /* The middle 80% of the values span at most one default bucket's width. */
 };
 
 struct classic_point {
@@ -109,6 +112,8 @@ void classic_ladder_add(struct classic_ladder *ladder, int64_t end, double count
  * histogram's count. */
 MUST_CHECK enum err classic_point_ladder(struct classic_point *point,
                                          const struct classic_ladder *ladder);
+/** Remove the buckets of a histogram, and leave its count and its sum. */
+void classic_point_drop_buckets(struct classic_point *point);
 /** Say why a point does not fit its ladder, and which setting corrects that. */
 void classic_point_describe_fit(const struct classic_point *point, char text[ERR_DETAIL_MAX]);
 

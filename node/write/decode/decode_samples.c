@@ -328,11 +328,18 @@ static enum err refuse_stream(const struct samples *samples)
 /* The first row of a histogram that does not fit its bounds was accepted. */
 static void report_fit(struct samples *samples)
 {
+    const struct series_source *source = &samples->message->source;
+
     metric_add(METRIC_INGEST_INEXACT, !samples->is_dry_run);
-    if (samples->request.result.warning != NULL)
-        return;
-    classic_point_describe_fit(&samples->message->source.point, samples->warning);
-    samples->request.result.warning = samples->warning;
+    if (source->point.fit == CLASSIC_OUTSIDE) {
+        char text[ERR_DETAIL_MAX];
+
+        classic_point_describe_fit(&source->point, text);
+        list_error(samples, source->number, ERR_INVALID, text, source->point.name, 1);
+    } else if (samples->request.result.warning == NULL) {
+        classic_point_describe_fit(&source->point, samples->warning);
+        samples->request.result.warning = samples->warning;
+    }
 }
 
 static void row_rejected(struct ingest_request *request, uint32_t number,

@@ -44,6 +44,8 @@ static enum err begin_point(struct series_source *source, enum series_item item,
     source->series.samples = err != ERR_OK;
     if (err != ERR_OK)
         source->point.row_count = 0;
+    else if (source->point.fit == CLASSIC_OUTSIDE)
+        classic_point_drop_buckets(&source->point);
     if (source->point.row_count > 0)
         next_row(source);
     return err;

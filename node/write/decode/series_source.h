@@ -3,7 +3,8 @@
  *
  * The *items* of a message are numbered from 1. An item is a series of remote write with its
  * samples, or a *point*: a native histogram, a data point of OTLP, or a resource's target_info. A
- * point becomes series of one sample each (classic_point.h).
+ * point becomes series of one sample each (classic_point.h). A histogram that lies outside its
+ * bounds has no buckets.
  *
  * Memory   The caller's, and fixed. The message stays borrowed. A copy of a source continues
  *          independently, for as long as the original stays unchanged.

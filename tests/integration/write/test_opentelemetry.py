@@ -352,13 +352,19 @@ def test_native_histograms_that_are_custom_negative_stale_or_bad(site, version):
         (labels("c"), 7), (labels("c_count"), 9), (labels("c_sum"), 4.5), (labels("c_bucket", le="-1.0"), 2),
         (labels("c_bucket", le="0.25"), 2), (labels("c_bucket", le="1.048576e+06"), 5),
         (labels("c_bucket", le="+Inf"), 9)]}
-    low = otlp.native(1, 10, -1, 0, [(1, [4])], more=field(6, 1) + field(8, field(2, 2)) + field(9, b"\4\2"))
+    below_zero = field(6, 1) + field(8, field(2, 2)) + field(9, b"\4\2")  # Five negative values, and one 0.
+    status, *written, text = remote_write(site, db, version, "n", [otlp.native(1, 10, -1, 0, [(1, [4])],
+                                                                               more=below_zero)])
+    assert (status, written) == (400, [0, 0]) and "buckets are rejected" in text and "add n=-" in text, text
+    assert {pairs: samples for pairs, samples in read(site, db).items() if pairs[0][1].startswith("n_")} == {
+        labels("n_count"): [(1, bits(10))], labels("n_sum"): [(1, bits(-1))]}
+    low = otlp.native(1, 1000, -1, 0, [(1, [994])], more=below_zero)
     stale = b"\x19" + struct.pack("<Q", STALE) + field(15, 2)
     assert remote_write(site, db, version, "e", [low, stale]) == (204, 0, 2, "")
     rows = {pairs: samples for pairs, samples in read(site, db).items() if pairs[0][1].startswith("e_")}
     assert len(rows) == 95 and all(samples[1] == (2, STALE) for samples in rows.values())
     assert [rows[labels("e_bucket", le=le)][0][1] for le in ("0.0", "1.4142135623730951", "2.0")] == [
-        bits(6), bits(6), bits(10)]
+        bits(6), bits(6), bits(1000)]
     for bad, word in [(otlp.native(1, 1, 1, 0, [(0, [-1])]), "count -1"), (otlp.native(1, 1, 1, 99, []), "scale 99"),
                       (otlp.native(1, 1, 1, 0, [(0, [1])], more=field(12, 0)), "differ in length"),
                       (otlp.native(1, 1, 1, -53, [(1, [1])]), "without a bound"), (b"\x0a", "protobuf"),
@@ -398,7 +404,9 @@ def test_stored_settings_separate_scopes_and_fit_histograms(make_cluster):
     batches = request([metric("batch", "exponentialHistogram", [point(
         NOW, count=100, sum=2172000.0, scale=5, positive={"offset": 460, "bucketCounts": [50, 50]})], unit="s")])
     rejected, why = export(site, "coarse", batches)
-    assert rejected == 0 and "add batch_seconds=19000..25000 to prometheus.histogram_ranges" in why, why
+    assert rejected == 1 and "add batch_seconds=19000..25000 to prometheus.histogram_ranges" in why, why
+    assert read(site, "coarse") == {labels("batch_seconds_count"): [(NOW, bits(100))],
+                                    labels("batch_seconds_sum"): [(NOW, bits(2172000))]}
     assert node.metric("millrace_ingest_inexact_histograms_total") == 1
 
     assert "LOW..HIGH" in node.run("config", "set", "prometheus.histogram_ranges=batch_seconds=9..1").stderr

@@ -108,9 +108,12 @@ Test(classic_point, a_histogram_that_does_not_fit_names_a_range_in_which_it_does
 
     cr_assert_eq(fit_of("", 0.01, 0.6), CLASSIC_FITS);
     cr_assert_eq(fit_of("", 0, 100), CLASSIC_FITS);
+    cr_assert_eq(fit_of("", -0.5, 100), CLASSIC_OUTLIERS);
+    cr_assert_eq(fit_of("", -1.5, 100), CLASSIC_OUTSIDE);
+    cr_assert_eq(fit_of("", 1e-6, 1e-4), CLASSIC_OUTLIERS);
     cr_assert_eq(fit_of("x_seconds=10..20", 10, 20), CLASSIC_FITS);
     cr_assert_eq(fit_of("x_seconds=10..20", 10, 21), CLASSIC_OUTSIDE);
-    cr_assert_eq(fit_of("x_seconds=-20..-10", -20, -9), CLASSIC_OUTSIDE);
+    cr_assert_eq(fit_of("x_seconds=-20..-10", -20, -9), CLASSIC_OUTLIERS);
     for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
         double low = cases[i].low, high = cases[i].high;
         char text[ERR_DETAIL_MAX], *entry;
