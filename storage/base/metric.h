@@ -74,7 +74,7 @@
     X(METRIC_MQTT_WILLS, counter, "millrace_mqtt_wills_total",                                     \
       "Wills of MQTT clients that were handled as messages")                                       \
     X(METRIC_MQTT_WILLS_LOST, counter, "millrace_mqtt_wills_lost_total",                           \
-      "Wills dropped for lack of a permission, a database or memory, or at shutdown")              \
+      "Wills dropped for lack of a permission or a database, or at shutdown")                      \
     X(METRIC_INGEST_REFUSED, counter, "millrace_ingest_refused_requests_total",                    \
       "Write requests that were told to retry later")                                              \
     X(METRIC_INGEST_DELAYED, counter, "millrace_ingest_delayed_requests_total",                    \

@@ -57,23 +57,24 @@ static uint32_t delay_of(const struct mqtt_connect *connect)
     return connect->will.delay_s < most ? connect->will.delay_s : most;
 }
 
-struct mqtt_will *mqtt_will_new(const struct node *node, const struct mqtt_connect *connect)
+enum err mqtt_will_new(const struct node *node, const struct mqtt_connect *connect,
+                       struct mqtt_will **ret_will)
 {
     struct slice topic = connect->will.topic, payload = connect->will.payload;
     size_t size = sizeof(struct mqtt_will) + topic.size + payload.size + connect->client_id.size;
     uint64_t most = (uint64_t)node->options.limits.connections * CONNECTION_BYTES +
                     node->options.limits.inflight_bytes / INFLIGHT_PARTS;
     struct mqtt_will *will;
-    char name[MQTT_SOURCE_MAX];
 
-    if (topic.size == 0)
-        return NULL;
+    if (topic.size == 0) {
+        *ret_will = NULL;
+        return ERR_OK;
+    }
     will = atomic_fetch_add(&bytes_held, size) + size <= most ? malloc(size) : NULL;
     if (will == NULL) {
         atomic_fetch_sub(&bytes_held, size);
-        mqtt_stats_printable(connect->client_id, name, sizeof name);
-        report_loss(name, "there is no memory for more wills; raise limits.inflight_bytes");
-        return NULL;
+        return err_set(ERR_LIMIT, "there is no memory for the client's will: raise "
+                                  "limits.inflight_bytes, or use shorter wills");
     }
     *will = (struct mqtt_will){.delay_s = delay_of(connect),
                                .topic_size = (uint16_t)topic.size,
@@ -82,7 +83,8 @@ struct mqtt_will *mqtt_will_new(const struct node *node, const struct mqtt_conne
     memcpy(will->text, topic.data, topic.size);
     memcpy(will->text + topic.size, payload.data, payload.size);
     memcpy(will->text + topic.size + payload.size, connect->client_id.data, will->client_size);
-    return will;
+    *ret_will = will;
+    return ERR_OK;
 }
 
 void mqtt_will_free(struct mqtt_will *will)

@@ -32,9 +32,9 @@ struct mqtt_wills {
     struct mqtt_inbox_context context;
 };
 
-/** Copy the will of a CONNECT. Returns NULL if it has none, or if the will does not fit into
- * memory, which is reported. */
-struct mqtt_will *mqtt_will_new(const struct node *node, const struct mqtt_connect *connect);
+/** Copy the will of a CONNECT, or give NULL if it has none. ERR_LIMIT: no memory is left for it. */
+MUST_CHECK enum err mqtt_will_new(const struct node *node, const struct mqtt_connect *connect,
+                                  struct mqtt_will **ret_will);
 /** Discard a will that is not scheduled. NULL is allowed. */
 void mqtt_will_free(struct mqtt_will *will);
 

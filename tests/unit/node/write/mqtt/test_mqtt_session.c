@@ -811,6 +811,25 @@ Test(mqtt_session, a_will_is_stored_unless_its_client_has_left_or_is_back, .init
     stop();
 }
 
+Test(mqtt_session, a_client_whose_will_does_not_fit_is_refused, .init = start)
+{
+    static char payload[8000];
+    struct mqtt_connect connect = {.client_id = S("dev"),
+                                   .will = {S("a"), {payload, sizeof payload}, 0}};
+
+    node.options.limits.connections = 4;
+    node.options.limits.inflight_bytes = 16 << 10;
+    cr_assert_eq(connect_with(connect), MQTT_QUOTA_EXCEEDED);
+    hang_up();
+    connect.will.payload = S("t v=0i");
+    cr_assert_eq(connect_with(connect), MQTT_SUCCESS);
+    hang_up();
+    while (parts_have_writes(&worker.parts))
+        respond();
+    cr_assert_eq(stored[0], 1);
+    stop();
+}
+
 static unsigned ticks;
 
 static void sleep_for_a_minute(struct mqtt_session *session, uint64_t tick_ms)

@@ -64,6 +64,16 @@ static void join(struct mqtt_roster_entry *entry, const char *identifier)
     cr_assert_null(older);
 }
 
+/* NULL: there is no memory for it. */
+static struct mqtt_will *will_of(const struct mqtt_connect *connect)
+{
+    struct mqtt_will *will = NULL;
+    enum err err = mqtt_will_new(&node, connect, &will);
+
+    cr_assert_eq(err, will != NULL ? ERR_OK : ERR_LIMIT);
+    return will;
+}
+
 static struct mqtt_will *new_will(const char *payload, uint32_t delay_s, uint32_t expiry_s)
 {
     struct mqtt_connect connect = {
@@ -71,7 +81,7 @@ static struct mqtt_will *new_will(const char *payload, uint32_t delay_s, uint32_
         .will = {slice_from_text("a"), slice_from_text(payload), delay_s}};
 
     mqtt_packet_set(&connect.properties, MQTT_SESSION_EXPIRY, expiry_s);
-    return mqtt_will_new(&node, &connect);
+    return will_of(&connect);
 }
 
 static void disconnect(const char *identifier, struct mqtt_will *will, enum access_kind kind)
@@ -147,7 +157,7 @@ Test(mqtt_will, memory_is_bounded_and_each_loss_is_counted, .init = start, .fini
     pass(100);
     cr_assert(count > MQTT_WILL_STORING_MAX && wills.storing == MQTT_WILL_STORING_MAX);
     mqtt_will_close(&wills);
-    cr_assert_eq(metric_sum(METRIC_MQTT_WILLS_LOST), count + 1);
+    cr_assert_eq(metric_sum(METRIC_MQTT_WILLS_LOST), count);
     will = new_will("t v=0i", 0, 0);
     cr_assert_not_null(will);
     mqtt_will_free(will);
@@ -161,7 +171,7 @@ Test(mqtt_will, sparkplug_data_without_a_birth_is_left_out_and_not_retried, .ini
                                    .will = {slice_from_text("spBv1.0/g/NDATA/n"),
                                             slice_from_text("\x12\x04\x10\x01\x50\x02"), 0}};
 
-    disconnect("edge", mqtt_will_new(&node, &connect), ACCESS_TRUSTED);
+    disconnect("edge", will_of(&connect), ACCESS_TRUSTED);
     pass(100);
     cr_assert(wills.first == NULL && stored_rows == 0);
     cr_assert_eq(mqtt_stats_get(NULL).of[MQTT_COUNT_LEFT_OUT], 1);
