@@ -206,3 +206,10 @@ def test_a_site_whose_clock_is_wrong_stores_and_shows_all_rows(make_cluster):
     # A writer on this machine sends nanoseconds that look like milliseconds.
     assert node.post("/write", b"uptime v=1 1200000000000")[0] == 204
     assert values(cluster, "SELECT v FROM stopped") == [1, 2, 3, 4, 5]
+
+
+def test_rows_without_timestamps_leave_nothing_in_flight(make_cluster):
+    settings = "limits: {inflight_bytes: 4MiB, body_bytes: 1MiB}\n"
+    node, = make_cluster(nodes=1, shards=1, workers=1, settings=settings).start().nodes
+    body = "".join(f"tank,id={number} level=1\n" for number in range(5000)).encode()
+    assert {node.post("/write", body)[0] for _ in range(40)} == {204}
