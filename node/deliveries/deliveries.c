@@ -6,6 +6,7 @@
 #include <stdio.h>
 
 #include "client/common/net/networks.h"
+#include "client/common/protocol/access_revoked.h"
 #include "node/worker/report_table.h"
 #include "storage/base/check.h"
 
@@ -153,6 +154,12 @@ static const struct access_client *client_of(const struct deliveries_peer *sende
                                              : access_find(sender->access, sender->key);
 }
 
+static bool is_revoked(const struct deliveries_peer *sender)
+{
+    return sender->access != NULL && sender->key != NULL && sender->key->kind == ACCESS_TOKEN &&
+           access_revoked_has(sender->access, sender->key->hash);
+}
+
 /* ---- Histories ----------------------------------------------------------------------------- */
 
 static struct report_slot history_slot(uint64_t key, uint64_t now_ms)
@@ -247,6 +254,10 @@ uint32_t deliveries_add(const struct deliveries_peer *sender, uint64_t now_ms)
     const struct deliveries_history *history = &known.history;
     uint64_t credential = credential_key(sender->key);
 
+    /* The token was revoked while its write was in flight. A history without the client's name
+     * would replace the one that has it. */
+    if (client == NULL && is_revoked(sender))
+        return 0;
     (void)stpcpy(known.history.client, client != NULL ? client->name : "");
     report_table_update(history_slot(sender_key(&known.place, history->client), now_ms),
                         sizeof known, add_delivery, &known);

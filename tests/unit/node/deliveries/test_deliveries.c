@@ -4,6 +4,7 @@
 #include <criterion/criterion.h>
 #include <stdio.h>
 
+#include "client/common/protocol/access_revoked.h"
 #include "node/deliveries/deliveries.h"
 #include "node/worker/report_table.h"
 
@@ -304,4 +305,31 @@ Test(deliveries, only_the_same_batch_of_the_same_sender_is_a_repetition)
     cr_assert_not(deliveries_repeats(&other, 7, now_ms));
     cr_assert(deliveries_repeats(&sender, 7, now_ms));
     cr_assert_not(deliveries_repeats(&sender, 8, now_ms));
+}
+
+Test(deliveries, a_write_that_outlasts_its_token_keeps_the_name_of_the_client)
+{
+    struct access access = {0};
+    struct access_key key = token(1);
+    struct deliveries_peer sender = sender_at(1, &key, "press");
+    struct access_order order = {
+        .op = ACCESS_SET, .name = slice_from_text("fleet"), .roles = ACCESS_WRITER};
+
+    sender.access = &access;
+    access.keeps_revoked = true;
+    cr_assert_eq(access_apply(&access, &order), ERR_OK);
+    order = (struct access_order){.op = ACCESS_ADD_TOKEN,
+                                  .name = order.name,
+                                  .token = {(const char *)key.hash, sizeof key.hash}};
+    cr_assert_eq(access_apply(&access, &order), ERR_OK);
+    deliver_regularly(sender);
+
+    order = (struct access_order){.op = ACCESS_DROP, .name = order.name};
+    cr_assert_eq(access_apply(&access, &order), ERR_OK);
+    cr_assert(access_revoked_has(&access, key.hash));
+    deliver(sender);
+    pass(1);
+    keep_refusing(sender, DELIVERIES_LOGIN, 15);
+    cr_assert_str_eq(stopped, "device \"press\" of client fleet;");
+    access_fini(&access);
 }
