@@ -5,7 +5,7 @@ _millrace() {
     [[ $COMP_CWORD == 1 || ${COMP_WORDS[1]} == -* ]] || command=${COMP_WORDS[1]}
     help=$("$program" ${command:+"$command"} --help 2>/dev/null | sed '/^Examples/,$d')
     if [[ $word == -* ]]; then
-        words=$(grep -oE -- '--[a-z][a-z-]*' <<<"$help")
+        words=$(grep -oE -- '--[a-z][a-z-]*' <<<"$help" | sort -u)
     elif ((COMP_CWORD == 1)); then
         words=$(sed -nE 's/^  millrace ([a-z]+) .*/\1/p' <<<"$help")
     elif ((COMP_CWORD == 2)); then
