@@ -98,7 +98,7 @@ SUBJECTS = {
     "node/query": "query/cancel query/follower_scans query/influxql query/many_series query/promql query/query_* "
                   "query/unknown_names",
     "node/query/influxql": "query/command query/grafana query/influxql* query/integral query/patterns "
-                           "query/random_queries query/unknown_names",
+                           "query/random_queries query/slips query/unknown_names",
     "node/query/metric_names": "query/promql_names query/prometheus_api write/prometheus",
     "node/query/promql": "query/promql* query/prometheus_api query/rules",
     "node/query/remote_storage": "query/prometheus_api write/prometheus",
@@ -112,7 +112,7 @@ SUBJECTS = {
     "node/worker": "operate/crowds operate/descriptors operate/memory operate/quotas operate/threads "
                    "operate/write_budget query/query_crowd write/workers",
     "node/write": "concepts/types write/line_ports write/many_tables write/opentelemetry write/prometheus "
-                  "write/reasons write/workers",
+                  "write/reasons write/times write/workers",
     "node/write/mqtt": "clients/crowd write/mqtt_* write/sparkplug",
     "tests/bench": "start/benchmark_page",
     "tests/gate": "gate/*",
