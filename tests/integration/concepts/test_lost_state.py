@@ -90,8 +90,8 @@ def test_a_running_writer_continues_in_its_own_series(make_cluster, release, kin
 @pytest.mark.parametrize("kind", [KINDS[0], pytest.param(KINDS[1], marks=EXTRA)])
 def test_a_batch_in_flight_is_stored_by_the_site_that_has_gone_back(make_cluster, kind):
     cluster = make_cluster(nodes=1, shards=1).start()
+    past = Past(cluster, kind)  # This freezes the node, which a writer must not meet while it connects.
     with Writer(cluster.natives()) as writer:
-        past = Past(cluster, kind)
         for time_ns in 1, 2:
             writer.store(cluster, boilers("hot", 90, time_ns))
         cluster.nodes[0].freeze()
