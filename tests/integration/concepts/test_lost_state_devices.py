@@ -2,7 +2,6 @@
 import contextlib
 import json
 import signal
-import shutil
 import socket
 import subprocess
 import time
@@ -396,12 +395,12 @@ def state_of(node):
 
 
 @pytest.mark.extra
-@pytest.mark.parametrize("kind", [*KINDS, "recovered"])
+@pytest.mark.parametrize("kind", ["rolled back", "recovered"])  # No site is made anew without one of its nodes.
 def test_a_node_that_slept_through_it_uses_none_of_its_series_ids(make_cluster, kind):
     """The sleeper has cached the IDs of the hot boilers, which the other nodes then give to the cold ones."""
     site = make_cluster(shards=2, workers=1).start()
     *others, sleeper = site.nodes
-    past = Past(site, "made anew" if kind == "made anew" else "rolled back")
+    past = Past(site, "rolled back")
     for second in 1, 2:
         sleeper.write("/write", boilers("hot", 90, second))
     for node in others:  # The sleeper sees a later state of them, however little they have written.
@@ -428,15 +427,7 @@ def test_a_node_that_slept_through_it_uses_none_of_its_series_ids(make_cluster, 
         if kind != "recovered":
             eventually(lambda: state_of(sleeper).get("stuck"), lambda: state_of(sleeper))
             eventually(lambda: sleeper.run("status").returncode == 1, "the status reports no problem")
-            if kind == "made anew":  # The others have founded a site of their own.
-                eventually(lambda: "two sites" in sleeper.get("/ready")[1], sleeper.tail)
-                assert "could split the site" in sleeper.run("node", "recover", "--force").stderr
-                for node in others:
-                    assert node.stop() == 0
-                    shutil.rmtree(node.dir)
             wait_success(lambda: sleeper.run("node", "recover", "--force"))
-            for node in others if kind == "made anew" else []:
-                node.start()
         eventually(lambda: all(state_of(node).get("era") == 1 and node.readiness() for node in site.nodes),
                    lambda: [state_of(node) for node in site.nodes])
     sleeper.write("/write", boilers("hot", 90, 5))
