@@ -103,12 +103,14 @@ class Host:
 
 DRIVER = Host(HOST_COUNT + 1)  # The host of the first process. Its disk loses nothing.
 loopback_numbers = itertools.count(1)
+if is_simulated():
+    DRIVER.shares_loopback = True  # A test may open its ports before it creates the first node.
 
 
 def new_loopback_host() -> Host:
     """A further host, which the driver and the other such hosts reach at 127.0.0.1."""
     host = Host(next(loopback_numbers))
-    host.shares_loopback = DRIVER.shares_loopback = True
+    host.shares_loopback = True
     return host
 
 
