@@ -144,6 +144,15 @@ class TestLikeTheKernel:
         with client, fails_with(errno.ECONNRESET):
             client.recv(1)
 
+    def test_a_shutdown_ends_the_wait_for_a_connection(self, stack):
+        with socket.create_server(("127.0.0.1", 0)) as listener:
+            address = listener.getsockname()
+            threading.Timer(0.1, listener.shutdown, [socket.SHUT_RDWR]).start()
+            with fails_with(errno.EINVAL):
+                listener.accept()
+            with fails_with(errno.ECONNREFUSED):
+                socket.create_connection(address)
+
     def test_datagrams_keep_their_bounds(self, stack):
         with socket.socket(type=socket.SOCK_DGRAM) as sender, socket.socket(type=socket.SOCK_DGRAM) as receiver:
             receiver.bind(("127.0.0.1", 0))
@@ -154,6 +163,18 @@ class TestLikeTheKernel:
             assert [receiver.recv(9), receiver.recv(9)] == [b"", b"third"]
             with fails_with(errno.EMSGSIZE):
                 sender.sendto(bytes(65508), receiver.getsockname())
+
+
+@pytest.mark.simulated
+def test_two_hosts_share_a_number_on_the_loopback_for_tcp_and_udp():
+    with socket.create_server(("127.0.0.1", 0)) as listener:
+        address = listener.getsockname()
+        with control.new_loopback_host():
+            receiver = socket.socket(type=socket.SOCK_DGRAM)
+            receiver.bind(address)
+        with receiver, socket.socket(type=socket.SOCK_DGRAM) as sender, socket.create_connection(address):
+            sender.sendto(b"x", address)
+            assert receiver.recv(1) == b"x"
 
 
 @pytest.mark.simulated

@@ -39,15 +39,20 @@ static bool shares_loopback(int host)
     return simulation->hosts[host].shares_loopback != 0;
 }
 
+static uint8_t *loopback_owner(int type, const struct sockaddr_in *address)
+{
+    return &simulation->network.loopback_owners[type == SOCK_DGRAM][address->sin_port];
+}
+
 in_addr_t network_address_of(int host)
 {
     return htonl(HOSTS_NETWORK + (uint32_t)host);
 }
 
-int network_route(int from, const struct sockaddr_in *to)
+int network_route(int from, int type, const struct sockaddr_in *to)
 {
     uint32_t host = ntohl(to->sin_addr.s_addr) - HOSTS_NETWORK;
-    int owner = simulation->network.loopback_owners[to->sin_port];
+    int owner = *loopback_owner(type, to);
 
     if (is_loopback(to))
         return shares_loopback(from) && owner != 0 ? owner : from;
@@ -119,7 +124,7 @@ int network_bind(struct port port)
     if (at >= network->port_end)
         network->port_end = at + 1;
     if (shares_loopback(port.host))
-        network->loopback_owners[port.address.sin_port] = (uint8_t)port.host;
+        *loopback_owner(port.type, &port.address) = (uint8_t)port.host;
     return at;
 }
 

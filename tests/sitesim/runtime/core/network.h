@@ -45,9 +45,10 @@ struct port {
 struct network {
     struct link links[HOSTS][HOSTS]; /* By sender and receiver. */
     struct port ports[PORTS];
-    int port_end;                            /* No port from this index on was ever used. */
-    uint32_t assigned_count;                 /* How many port numbers were assigned. */
-    uint8_t loopback_owners[UINT16_MAX + 1]; /* Which sharing host has last bound each number. */
+    int port_end;            /* No port from this index on was ever used. */
+    uint32_t assigned_count; /* How many port numbers were assigned. */
+    /* Which sharing host has last bound each number, for TCP and for UDP. */
+    uint8_t loopback_owners[2][UINT16_MAX + 1];
 };
 
 enum network_fate { NETWORK_DELIVERED, NETWORK_LOST, NETWORK_BLOCKED };
@@ -58,8 +59,8 @@ void network_init(void);
 /** Return the address of a host, in network byte order. */
 in_addr_t network_address_of(int host);
 
-/** Return the host that `from` reaches at an address, or 0 if there is no route. */
-int network_route(int from, const struct sockaddr_in *to);
+/** Return the host that a socket of `from` reaches at an address, or 0 if there is no route. */
+int network_route(int from, int type, const struct sockaddr_in *to);
 
 /** Return the address that a packet from a socket of `host` has. Missing parts are chosen. */
 struct sockaddr_in network_source(int host, struct sockaddr_in bound, const struct sockaddr_in *to);

@@ -45,7 +45,7 @@ static void init_end(int id, int host, struct sockaddr_in address)
 int tcp_connect(struct sockaddr_in bound, const struct sockaddr_in *to)
 {
     const struct thread *thread = scheduler_current();
-    int peer_host = network_route(thread->host, to);
+    int peer_host = network_route(thread->host, SOCK_STREAM, to);
     int id;
 
     if (peer_host == 0)

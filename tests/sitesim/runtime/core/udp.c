@@ -38,7 +38,7 @@ long udp_send(int port, const struct sockaddr_in *to, const struct msghdr *messa
 {
     const struct port *sender = &simulation->network.ports[port];
     struct datagram datagram = {.from = network_source(sender->host, sender->address, to)};
-    int host = network_route(sender->host, to);
+    int host = network_route(sender->host, SOCK_DGRAM, to);
     int receiver = network_find_port(host, SOCK_DGRAM, to);
 
     for (size_t i = 0; i < message->msg_iovlen; i++)

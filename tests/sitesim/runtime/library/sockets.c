@@ -170,7 +170,7 @@ static int connect_udp(int fd, const struct sockaddr_in *to)
     int port = sockets_port_of(fd);
     struct port *bound = &simulation->network.ports[max_i64(port, 0)];
 
-    if (port < 0 || network_route(bound->host, to) == 0)
+    if (port < 0 || network_route(bound->host, SOCK_DGRAM, to) == 0)
         return port < 0 ? port : -ENETUNREACH;
     bound->address = network_source(bound->host, bound->address, to);
     descriptors_find(fd)->peer = *to;
@@ -190,12 +190,28 @@ HOOK(int, connect, int fd, const struct sockaddr_in *to, socklen_t size)
     return hook_status(socket->kind == DESCRIPTOR_UDP ? connect_udp(fd, to) : connect_tcp(fd, to));
 }
 
+/* This also ends an accept() for which another thread waits. */
+static void stop_listening(int port)
+{
+    struct port *listener = &simulation->network.ports[port];
+
+    tcp_close_backlog(port);
+    listener->backlog = 0;
+    listener->backlog_max = 0;
+    scheduler_notify(&listener->waiters);
+}
+
 HOOK(int, shutdown, int fd, int how)
 {
-    const struct descriptor *connection = descriptors_find_kind(fd, DESCRIPTOR_CONNECTION);
+    const struct descriptor *socket = descriptors_find(fd);
 
-    if (connection != NULL)
-        return hook_status(tcp_shutdown(connection->end, how));
+    if (socket != NULL && socket->kind == DESCRIPTOR_CONNECTION)
+        return hook_status(tcp_shutdown(socket->end, how));
+    if (socket != NULL && simulation->network.ports[socket->port].backlog_max > 0) {
+        if (how != SHUT_WR)
+            stop_listening(socket->port);
+        return 0;
+    }
     scheduler_wake_kernel();
     return hook_status(KERNEL(shutdown, fd, how));
 }
