@@ -11,6 +11,7 @@ from harness import ROOT, must, total, wait_success, wait_until
 from harness.clocks import DAY, YEAR, Clocks
 from harness.disks import SMALL_LOG, Disks
 from harness.link import Link
+from harness.preloading import environment_of
 from harness.problems import add_udp_port, listed, lose_a_row, wait_healthy, wait_problem
 from harness.reporting_site import ReportingSite
 from harness.tls import Pki, configure, settings
@@ -30,9 +31,7 @@ class TroubledSite:
 
     def start(self, *nodes, fault="mend.piece:broken:1"):
         for node in nodes:
-            disk, clock = self.disks.environment(node), self.clocks.environment(node)
-            node.start(environment=disk | clock | {"LD_PRELOAD": f"{disk['LD_PRELOAD']}:{clock['LD_PRELOAD']}",
-                                                   "MILLRACE_FAULT": fault})
+            node.start(environment=environment_of(node, self.disks, self.clocks) | {"MILLRACE_FAULT": fault})
 
     def get(self, path):
         return self.node.request(self.node.admin, path, headers=self.headers)[1]

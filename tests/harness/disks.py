@@ -1,10 +1,12 @@
-"""Disks that are slow, hang or fail (tests/support/disk_trouble.c), and small ones that really fill up."""
+"""Disks that are slow, hang or fail, and small ones that really fill up."""
 import errno
 import os
 import struct
-import subprocess
 
-from .programs import ENVIRONMENT, ROOT, run
+from sitesim import control
+
+from .preloading import Preloaded
+from .programs import run
 from .waiting import wait_until
 
 HANGS = 10 ** 9  # As sync_ms or read_ms, this hangs until the value is changed.
@@ -12,29 +14,19 @@ MIB = 1 << 20
 SMALL_LOG = "log: {file_bytes: 32MiB, bytes_max: 128MiB}\n"  # Settings that fit a SmallDisk.
 
 
-class Disks:
-    def __init__(self, cluster):
-        self.dir = cluster.dir
-        source = ROOT / "tests/support/disk_trouble.c"
-        subprocess.run(["cc", "-shared", "-fPIC", "-o", self.dir / "disk.so", source], check=True)
-        for node in cluster.nodes:
-            self.set(node)
-
-    def file(self, node):
-        return self.dir / f"node{node.number}.disk"
+class Disks(Preloaded):
+    """The disks of simulated hosts, or in real time those of tests/support/disk_trouble.c."""
+    SOURCE, VARIABLE = "disk_trouble", "DISK_TROUBLE_FILE"
 
     def set(self, node, sync_ms=0, full=False, seals_fail=False, read_ms=0, syncs_fail=False):
-        self.file(node).touch()
-        with open(self.file(node), "r+b") as file:
-            file.write(struct.pack("=5q", sync_ms, full, seals_fail, read_ms, syncs_fail))
-
-    def environment(self, node):
-        return {"LD_PRELOAD": str(self.dir / "disk.so"), "DISK_TROUBLE_FILE": str(self.file(node)),
-                "ASAN_OPTIONS": ENVIRONMENT["ASAN_OPTIONS"] + ":verify_asan_link_order=0"}
-
-    def start(self, *nodes):
-        for node in nodes:
-            node.start(environment=self.environment(node))
+        if not control.is_simulated():
+            self.write(node, struct.pack("=5q", sync_ms, full, seals_fail, read_ms, syncs_fail))
+            return
+        node.host.sync_ns = sync_ms * control.MS
+        node.host.disk_is_full = full
+        node.host.seals_fail = seals_fail
+        node.host.read_ns = read_ms * control.MS
+        node.host.syncs_fail = syncs_fail
 
 
 class SmallDisk:

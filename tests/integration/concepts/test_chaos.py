@@ -20,6 +20,7 @@ from harness.clocks import DAY, YEAR, Clocks
 from harness.disks import HANGS, Disks
 from harness.faults import put_back, snapshot
 from harness.messages import Library
+from harness.preloading import environment_of
 
 pytestmark = pytest.mark.default_election_timeout
 
@@ -41,9 +42,7 @@ class Chaos:
         self.slept_s = collections.Counter()
 
     def start(self, node, **settings):
-        clock, disk = self.clocks.environment(node), self.disks.environment(node)
-        node.start(environment={**clock, **disk, **settings,
-                                "LD_PRELOAD": f"{clock['LD_PRELOAD']} {disk['LD_PRELOAD']}"})
+        node.start(environment=environment_of(node, self.clocks, self.disks) | settings)
 
     def hold(self):
         time.sleep(self.chance.uniform(0.3, HOLD_S))

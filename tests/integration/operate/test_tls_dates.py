@@ -33,7 +33,6 @@ class DatedSite:
     def on_day(self, day):
         """The environment for openssl to run on that day."""
         issuer = types.SimpleNamespace(number=0)
-        self.clocks.file(issuer).touch()
         self.clocks.set(issuer, day * DAY)
         return self.clocks.environment(issuer)
 
