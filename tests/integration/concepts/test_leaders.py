@@ -7,7 +7,7 @@ import pytest
 
 from harness import Node, must, wait_until
 
-pytestmark = pytest.mark.default_election_timeout
+pytestmark = pytest.mark.simulated
 
 
 def leaders_of(node):
@@ -74,7 +74,6 @@ def test_only_a_persistent_drain_outlasts_a_restart(cluster):
     assert node.run("node", "undrain", "--persist").returncode == 2
 
 
-@pytest.mark.long
 def test_leaders_spread_only_while_a_site_has_more_nodes_than_replicas(make_cluster):
     def leaders():
         shards = cluster.site_map()["shards"]

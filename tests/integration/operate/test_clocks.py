@@ -7,7 +7,7 @@ from harness.clocks import DAY, YEAR, Clocks
 from harness.rows import count_rows, post_times
 from harness.tls import Pki, configure, settings
 
-pytestmark = pytest.mark.default_election_timeout
+pytestmark = pytest.mark.simulated
 
 HOUR = 3600 * 10**9
 

@@ -10,7 +10,7 @@ from harness import TIMEOUT, wait_until
 from harness.frames import ERROR, LEASE, LEASE_OK, exchange, frame, hello
 from harness.modbus import Devices, Gateway
 
-pytestmark = pytest.mark.default_election_timeout
+pytestmark = pytest.mark.simulated
 
 INVALID = 5
 

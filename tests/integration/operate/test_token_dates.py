@@ -10,8 +10,6 @@ from harness.clocks import DAY, YEAR, Clocks
 from harness.problems import listed, wait_problem
 from harness.waiting import COMMAND_PAUSE, TIMEOUT
 
-pytestmark = pytest.mark.default_election_timeout
-
 REQUIRED = "access: {required: true}\n"
 
 
@@ -51,6 +49,7 @@ def connect(node, token):
     return connection, frames.exchange(connection, frames.frame(frames.AUTH, 1, token.encode()))
 
 
+@pytest.mark.simulated
 def test_a_rotation_is_visible_from_any_node_and_after_a_restart(make_cluster):
     cluster = make_cluster(shards=1, settings=REQUIRED)
     for node in cluster.nodes:
@@ -83,6 +82,7 @@ def test_a_rotation_is_visible_from_any_node_and_after_a_restart(make_cluster):
     assert refused.returncode == 1 and "admin role" in refused.stderr
 
 
+@pytest.mark.simulated
 def test_an_expired_token_is_refused_on_every_port_whatever_the_clock_says(make_cluster):
     cluster = make_cluster(nodes=1, shards=1)
     node, clocks = cluster.nodes[0], Clocks(cluster)
