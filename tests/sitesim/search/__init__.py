@@ -1,0 +1,1 @@
+"""A search for faults of whole sites, by seeds. README.md describes it."""

@@ -1,0 +1,79 @@
+"""Sends operations and reads through clients, and holds their results against the ledger and the clock."""
+import math
+from typing import Optional
+
+from . import known_faults
+from .clients import SLACK_S, Client, HttpClient, Outcome, lines_of, rows_of, select
+from .ledger import Operation, Rows
+from .running import now
+from .site import DATABASE, Node
+from .world import World
+
+
+def begin(world: World, series: str, times: range, is_delete: bool = False, has_new_field: bool = False,
+          padding: str = "") -> Operation:
+    value = None if is_delete else world.ledger.next_value()
+    operation = Operation(series, times, value, now(), has_new_field=has_new_field, padding=padding)
+    world.ledger.add(operation)
+    return operation
+
+
+def effective_until(world: World, operation: Operation, outcome: Outcome, node: Node, limit_s: float) -> float:
+    """The last moment at which the manual lets an operation take effect."""
+    if outcome not in (Outcome.BROKEN, Outcome.TIMED_OUT):
+        return operation.ended
+    if operation.value is None or world.timeline.may_have_read_late(node, operation.began):
+        return math.inf
+    return operation.ended + (limit_s if outcome is Outcome.BROKEN else 0)
+
+
+def is_excused(world: World, node: Node, sent: float) -> bool:
+    """Whether the node may have been unable to respond to a request."""
+    return world.timeline.has_stopped(node, sent) or world.timeline.may_have_read_late(node, sent)
+
+
+def perform(world: World, client: Client, node: Node, operation: Operation) -> None:
+    operation.client, operation.node = client.name, node.name
+    try:
+        client.connect(node)
+    except OSError as error:
+        operation.ended, operation.effective_until, operation.result = now(), -math.inf, f"not sent: {error!r}"
+        return
+    sent, limit_s = now(), client.limit_s(operation)
+    outcome, operation.result = client.send(operation, node)
+    operation.ended = now()
+    operation.is_acknowledged = outcome is Outcome.ACKNOWLEDGED
+    operation.effective_until = effective_until(world, operation, outcome, node, limit_s)
+
+    if outcome is Outcome.REJECTED:
+        world.findings.add("rejected request", str(operation))
+    if outcome is Outcome.TIMED_OUT:
+        operation.waited_on_meta_leader = operation.has_new_field and node.is_meta_leader()
+    has_own_timer = client.name in ("library", "cli")
+    if operation.ended - sent >= limit_s + SLACK_S and (has_own_timer or not is_excused(world, node, sent)):
+        world.findings.add("overdue request", f"over {limit_s} s: {operation}", known_faults.of_overdue(operation))
+
+
+def declare_fields(world: World) -> None:
+    """Store a row with the usual fields, so that an operation has a new field only if it says so."""
+    operation = begin(world, "first", range(world.first_time, world.first_time + 1), padding="none")
+    world.site.nodes[0].must("write", "--db", DATABASE, data=lines_of(operation))
+    operation.is_acknowledged = True
+
+
+def check_rows(world: World, series: str, rows: Rows) -> None:
+    for row in world.ledger.wrong_rows(series, rows):
+        world.findings.add("wrong row", str(row), known_faults.of_wrong_row(row))
+
+
+def read(world: World, client: HttpClient, node: Node, series: str) -> Optional[Rows]:
+    """Read a series that has no operation in flight, and check it. Returns None if the query fails."""
+    sent = now()
+    result = client.query(node, select(series))
+    if result.outcome is Outcome.TIMED_OUT and not is_excused(world, node, sent):
+        world.findings.add("overdue query", f"at {node.name} from {sent:.3f}")
+    if result.outcome is not Outcome.ACKNOWLEDGED:
+        return None
+    rows = rows_of(result).get(series, {})
+    check_rows(world, series, rows)
+    return rows

@@ -1,0 +1,163 @@
+"""What a seed does: its site, its writers and its list of faults.
+
+The plan is drawn before the run and outside of its randomness, so that a fault can be left out without changing the
+others.
+"""
+import dataclasses
+import random
+from typing import NamedTuple
+
+SHORT_SECONDS = 20
+LONG_SECONDS = 150
+
+CLIENTS = ("http", "mqtt", "library", "cli")
+TIMEOUTS_S = (3, 30)  # Of the library and the CLI: one that most faults exceed, and the default.
+
+# The nodes that a fault hits. They are looked up when it begins.
+ONE_NODE = ("leader", "follower")
+ANY_NODES = ("leader", "leader", "follower", "follower", "followers", "all")
+
+# The links of those nodes that a fault of the network hits.
+REACHES = ("one peer", "peers", "peers", "clients", "all")
+
+# The requests that a fault may interrupt. A delete has the most steps.
+REQUESTS = ("http write", "http new field", "http new field", "http delete", "mqtt write", "mqtt new field",
+            "library write", "library new field", *["library delete"] * 3, "cli write", "cli delete")
+
+# Some end before a timeout, some between two timeouts, and some last until the site must have adapted.
+DURATIONS = (0.5, 3, 7, 16, 16)
+LONG_DURATIONS = (*DURATIONS, 35, 80)
+
+
+class Kind(NamedTuple):
+    """The values from which the faults of one kind are drawn."""
+    victims: tuple[str, ...] = ONE_NODE
+    amounts: tuple[float, ...] = (0,)
+    unit: str = ""
+    reaches: tuple[str, ...] = ("",)
+    durations: tuple[float, ...] = ()  # Empty for the usual ones.
+    rates: tuple[int, ...] = (0,)  # For a load: its rows each second, or its posts.
+
+
+KINDS = {
+    "kill": Kind(ANY_NODES),
+    "restart": Kind(),
+    "power cut": Kind((*ANY_NODES, "all"), (1, 2, 3, 4, 6, 9, 14), "writes from now"),
+    "pause": Kind(),
+    "stalls": Kind(amounts=(0.19, 1.5), unit="s each"),
+    "slow disk": Kind(ANY_NODES, (0.02, 0.2, 3, 100, 100), "s for a sync"),
+    "full disk": Kind(ANY_NODES),
+    "failing syncs": Kind(),
+    "wrong clock": Kind(amounts=(-86400, -2, 2, 86400), unit="s"),
+    "cut": Kind(reaches=("one peer", *REACHES)),
+    "loose cable": Kind(amounts=(5, 15, 40), unit="packets at most between outages", reaches=REACHES),
+    "loss": Kind(amounts=(2, 15), unit="%", reaches=REACHES),
+    "thin link": Kind(amounts=(16_000,), unit="bytes/s", reaches=REACHES),
+    "slow link": Kind(amounts=(0.1, 0.3), unit="s one way", reaches=REACHES),
+    "lost large packets": Kind(amounts=(1000,), unit="bytes pass", reaches=REACHES),
+    "steady writer": Kind(amounts=(0.001, 0.03, 0.2, 0.5), unit="s one way", durations=(7,), rates=(10, 25)),
+    "burst": Kind(amounts=(0, 16_000, 32_000), unit="bytes/s to the peers", durations=(28,), rates=(5, 40)),
+}
+
+# Each seed has one of these, since most promises are about them.
+COMMON_KINDS = ("power cut", "pause", "cut", "slow disk")
+
+
+@dataclasses.dataclass(frozen=True)
+class Fault:
+    kind: str
+    at: float  # Seconds after the writers have started.
+    seconds: float
+    victims: str
+    choice: int = 0  # Selects among equals, such as the followers, and seeds the fault's further choices.
+    amount: float = 0  # In the unit of its kind.
+    reach: str = ""
+    rate: int = 0
+    during: str = ""  # One of REQUESTS, several of which are in flight when the fault begins.
+
+    def __str__(self) -> str:
+        details = [f"to {self.reach}"] if self.reach else []
+        details += [f"{self.amount:g} {KINDS[self.kind].unit}"] if self.amount else []
+        details += [f"rate {self.rate}"] if self.rate else []
+        details += [f"during a {self.during}"] if self.during else []
+        return ", ".join([f"at {self.at:.1f} s for {self.seconds:.1f} s: {self.kind}", self.victims, *details])
+
+
+@dataclasses.dataclass(frozen=True)
+class Layout:
+    """A site, and the conditions that last for the whole run."""
+    data_nodes: int = 3
+    has_arbiter: bool = False
+    has_gateway: bool = False
+    has_center: bool = False  # It needs the gateway.
+    shards: int = 1
+    workers: int = 1
+    delay_s: float = 0.0001  # One way, between any two hosts.
+    sync_s: float = 0.0005
+    preempt_one_in: int = 0
+    stall_s: float = 0
+
+
+@dataclasses.dataclass(frozen=True)
+class Habits:
+    """How one writer behaves."""
+    client: str
+    pause_s: float  # The mean time between two requests.
+    delete_share: float
+    new_field_share: float
+    timeout_s: int  # That of the library or the CLI.
+
+
+@dataclasses.dataclass(frozen=True)
+class Plan:
+    layout: Layout
+    writers: tuple[Habits, ...]
+    faults: tuple[Fault, ...]
+
+
+def draw_layout(rng: random.Random) -> Layout:
+    shape = rng.choice(["three"] * 5 + ["five", "arbiter", "arbiter", "gateway", "center"])
+    return Layout(data_nodes={"five": 5, "arbiter": 2}.get(shape, 3), has_arbiter=shape == "arbiter",
+                  has_gateway=shape in ("gateway", "center"), has_center=shape == "center",
+                  shards=rng.choice([1, 1, 2, 4]), workers=rng.choice([1, 1, 2]),
+                  delay_s=rng.choice([0.0001, 0.001, 0.004]), sync_s=rng.choice([0.0001, 0.001, 0.004]),
+                  preempt_one_in=rng.choice([0, 0, 200, 20]), stall_s=rng.choice([0, 0.001]))
+
+
+def draw_habits(rng: random.Random) -> Habits:
+    client = rng.choice(("http", *CLIENTS))
+    return Habits(client, pause_s=4 if client == "cli" else rng.choice([0.5, 1]),
+                  delete_share=0 if client == "mqtt" else rng.choice([0, 0.1, 0.4]),
+                  new_field_share=rng.choice([0, 0.2, 0.6]), timeout_s=rng.choice(TIMEOUTS_S))
+
+
+def draw_fault(rng: random.Random, name: str, at: float, is_long: bool, during: str) -> Fault:
+    kind = KINDS[name]
+    seconds = rng.choice(kind.durations or (LONG_DURATIONS if is_long else DURATIONS)) * rng.uniform(1, 1.2)
+    rate = rng.choice(kind.rates)
+    return Fault(name, at, seconds, rng.choice(kind.victims), rng.randrange(1 << 30), rng.choice(kind.amounts),
+                 rng.choice(kind.reaches), rate, "" if rate else during)
+
+
+def draw_faults(rng: random.Random, is_long: bool) -> tuple[Fault, ...]:
+    """Each seed has only a few kinds. They then meet each other far more often than in an even mix of all."""
+    names = rng.sample(list(KINDS), rng.randint(2, 4)) + [rng.choice(COMMON_KINDS)]
+    during = rng.choice(REQUESTS) if rng.random() < (0.7 if is_long else 0.4) else ""
+    overlap_share = rng.choice([0, 0.3, 0.6])
+    faults: list[Fault] = []
+    at = rng.uniform(1, 3)
+    while at < (LONG_SECONDS if is_long else SHORT_SECONDS):
+        faults.append(draw_fault(rng, rng.choice(names), at, is_long, during))
+        if faults[-1].rate and not is_long:  # A load takes as much CPU time as all the rest.
+            names.remove(faults[-1].kind)
+        if rng.random() < overlap_share:
+            at += rng.uniform(0, faults[-1].seconds)
+        else:
+            at += faults[-1].seconds + rng.uniform(0.1, 4)
+    return tuple(faults)
+
+
+def draw(seed: int, is_long: bool) -> Plan:
+    rng = random.Random(seed)
+    writers = 4 if is_long else 3
+    return Plan(draw_layout(rng), tuple(draw_habits(rng) for _ in range(writers)), draw_faults(rng, is_long))
