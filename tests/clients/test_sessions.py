@@ -7,7 +7,7 @@ from typing import Any, Callable, Iterator
 import pytest
 
 from harness import output_of
-from harness.influxql import influxdb
+from harness.influxql import influxdb, without_zero_fractions
 from .influx import ROWS, line_of, points, run_javascript
 from .tools import HOST, require
 
@@ -24,7 +24,9 @@ def error_of(call: Callable[[], Any]) -> str:
 
 def shell(port: int) -> Iterator[Any]:
     def influx(text: str, *flags: str) -> str:
-        return output_of("influx", "-host", HOST, "-port", port, "-database", "shell", *flags, "-execute", text)
+        """InfluxDB prints the float 6.0 as 6, so its columns are padded differently too."""
+        output = output_of("influx", "-host", HOST, "-port", port, "-database", "shell", *flags, "-execute", text)
+        return re.sub(r"(?:\.0)? +", " ", without_zero_fractions(output))
 
     yield influx("CREATE DATABASE shell")
     yield influx("USE shell")
