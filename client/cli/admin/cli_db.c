@@ -367,7 +367,7 @@ static bool is_lower(uint64_t limit, uint64_t before)
 
 /* The report for a drop, a retention that is not 0, or else the rows before `cutoff_ns`. */
 static enum cli_impact tell_impact(struct millrace *m, const struct millrace_database *database,
-                                   uint64_t retention_ns, int64_t cutoff_ns)
+                                   uint64_t retention_ns, int64_t cutoff_ns, bool yes)
 {
     struct slice owner = slice_from_text(client_policy_storage(database));
     struct slice policy = slice_from_text(client_policy_name(database));
@@ -391,7 +391,7 @@ static enum cli_impact tell_impact(struct millrace *m, const struct millrace_dat
         (void)snprintf(end, sizeof end, "./.*/ WHERE time < %" PRId64 "ns", cutoff_ns);
     }
     bytes_put_text(&text, drops ? "" : end);
-    return cli_impact_tell("db", m, &text);
+    return cli_impact_tell("db", m, &text, yes);
 }
 
 /* Report the kept messages whose retention is shortened with that of their rows. */
@@ -451,9 +451,9 @@ static bool tell_loss(struct millrace *m, const struct arguments *arguments,
         full_ns = tell_stored(m, before, smaller ? arguments->retention_bytes : 0);
     *ret_impact = CLI_IMPACT_HARMLESS;
     if (drops || shorter)
-        *ret_impact = tell_impact(m, before, arguments->retention_ns, INT64_MAX);
+        *ret_impact = tell_impact(m, before, arguments->retention_ns, INT64_MAX, arguments->yes);
     if (*ret_impact == CLI_IMPACT_HARMLESS && full_ns > (shorter ? rows.to_ns : INT64_MIN))
-        *ret_impact = tell_impact(m, before, 0, full_ns);
+        *ret_impact = tell_impact(m, before, 0, full_ns, arguments->yes);
     return drops || shorter || smaller;
 }
 

@@ -344,7 +344,7 @@ static int run(const struct cli_select *rows, const struct cli_delete_fields *fi
         return code;
     tell(m, rows, fields);
     statement = statement_of(m, rows, fields);
-    code = cli_impact_confirm("delete", cli_impact_tell("delete", m, &statement), yes);
+    code = cli_impact_confirm("delete", cli_impact_tell("delete", m, &statement, yes), yes);
     if (code == CLI_OK && (fields->field != NULL || fields->filter.size > 0))
         code = cli_delete_fields_run(m, rows, fields);
     else if (code == CLI_OK)

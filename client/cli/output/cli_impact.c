@@ -7,9 +7,12 @@
 #include "client/cli/output/cli_print.h"
 #include "client/common/protocol/explain.h"
 #include "client/lib/arrow/cursor.h"
+#include "client/lib/client.h"
+#include "storage/base/clk.h"
 
 /* Positions in a row of the report. */
 enum { COLUMN_EFFECT = 3, COLUMN_MESSAGE = 5, COLUMN_COUNT = 6 };
+enum { RETRY_MS = 200 };
 
 static char told[4096]; /* The first lines that were printed, each after a newline. */
 
@@ -29,6 +32,17 @@ void cli_impact_quote(struct bytes *out, char mark, struct slice text)
     bytes_put(out, &mark, 1);
 }
 
+static enum cli_impact impact_of(struct slice effect)
+{
+    if (slice_equal(effect, slice_from_text("refuses")))
+        return CLI_IMPACT_REFUSED;
+    if (slice_equal(effect, slice_from_text("loses")))
+        return CLI_IMPACT_LOSS;
+    if (slice_equal(effect, slice_from_text("unknown")))
+        return CLI_IMPACT_UNKNOWN;
+    return CLI_IMPACT_HARMLESS;
+}
+
 static enum err print_rows(const char *command, struct millrace_cursor *cursor,
                            enum cli_impact *impact)
 {
@@ -42,12 +56,9 @@ static enum err print_rows(const char *command, struct millrace_cursor *cursor,
         if (item.kind > STATEMENT_TIME)
             continue;
         cells++;
-        if (column == COLUMN_EFFECT && slice_equal(item.text, slice_from_text("refuses")))
-            *impact = CLI_IMPACT_REFUSED;
-        if (column == COLUMN_EFFECT && slice_equal(item.text, slice_from_text("loses")) &&
-            *impact == CLI_IMPACT_HARMLESS)
-            *impact = CLI_IMPACT_LOSS;
-        if (column == COLUMN_MESSAGE) {
+        if (column == COLUMN_EFFECT && impact_of(item.text) > *impact)
+            *impact = impact_of(item.text);
+        if (column == COLUMN_MESSAGE && !cli_impact_was_told(item.text)) {
             fprintf(stderr, "millrace %s: ", command);
             cli_print_clean(stderr, item.text.data, item.text.size);
             fputc('\n', stderr);
@@ -58,12 +69,39 @@ static enum err print_rows(const char *command, struct millrace_cursor *cursor,
     return err == ERR_END ? ERR_OK : err;
 }
 
-enum cli_impact cli_impact_tell(const char *command, struct millrace *m, struct bytes *statement)
+static enum err explain(const char *command, struct millrace *m, const char *text,
+                        enum cli_impact *ret_impact)
 {
     struct millrace_text_options options = {.size = sizeof options};
-    enum cli_impact impact = CLI_IMPACT_HARMLESS;
     struct millrace_cursor *cursor = NULL;
+    enum err err = (enum err)millrace_influxql(m, text, &options, &cursor);
+
+    *ret_impact = CLI_IMPACT_HARMLESS;
+    if (err == ERR_OK)
+        err = print_rows(command, cursor, ret_impact);
+    millrace_cursor_close(cursor);
+    return err;
+}
+
+/* A node waits only briefly for a shard's leader, but an election must not fail a script. */
+static enum err explain_until(const char *command, struct millrace *m, const char *text,
+                              uint64_t end_ns, enum cli_impact *ret_impact)
+{
+    enum err err = explain(command, m, text, ret_impact);
+
+    while (err == ERR_OK && *ret_impact == CLI_IMPACT_UNKNOWN && clk_now_ns() < end_ns) {
+        cli_sleep_ms(RETRY_MS);
+        err = explain(command, m, text, ret_impact);
+    }
+    return err;
+}
+
+enum cli_impact cli_impact_tell(const char *command, struct millrace *m, struct bytes *statement,
+                                bool yes)
+{
+    enum cli_impact impact = CLI_IMPACT_HARMLESS;
     bool is_delete = slice_starts_with(bytes_text(statement), "DELETE ");
+    uint64_t end_ns = yes ? 0 : clk_now_ns() + m->timeout_ns;
     struct bytes text = {0};
     enum err err;
 
@@ -73,9 +111,7 @@ enum cli_impact cli_impact_tell(const char *command, struct millrace *m, struct 
     bytes_fini(statement);
     bytes_put_u8(&text, 0);
     err = text.failed ? err_set(ERR_NO_MEMORY, "out of memory")
-                      : (enum err)millrace_influxql(m, (const char *)text.data, &options, &cursor);
-    if (err == ERR_OK)
-        err = print_rows(command, cursor, &impact);
+                      : explain_until(command, m, (const char *)text.data, end_ns, &impact);
     if (err == ERR_INVALID && is_delete) {
         cli_error(command, 0, "%s", err_detail());
         impact = CLI_IMPACT_REFUSED;
@@ -83,8 +119,9 @@ enum cli_impact cli_impact_tell(const char *command, struct millrace *m, struct 
         /* The command itself reports a missing database or permission. */
         cli_error(command, 0, "cannot check for uplinks, subscriptions and continuous queries: %s",
                   err_detail());
+        if (impact == CLI_IMPACT_HARMLESS)
+            impact = CLI_IMPACT_UNKNOWN;
     }
-    millrace_cursor_close(cursor);
     bytes_fini(&text);
     return impact;
 }
@@ -97,5 +134,9 @@ int cli_impact_confirm(const char *command, enum cli_impact impact, bool yes)
         return cli_error(command, CLI_FAILED,
                          "nothing was changed: wait until those rows are read, or add --yes to "
                          "discard them");
+    if (impact == CLI_IMPACT_UNKNOWN && !yes && !cli_loss_has_person())
+        return cli_error(command, CLI_FAILED,
+                         "nothing was changed, because the check for unread rows has failed: "
+                         "repeat the command, or add --yes to discard any such rows");
     return cli_loss_confirm(command, yes);
 }

@@ -4,7 +4,8 @@
  *     millrace db: uplink "hq" has not sent about 1440 rows of "plant", ...
  *
  * The site makes the report, in response to EXPLAIN and the equivalent statement, so the CLI says
- * the same as InfluxQL. It goes to standard error. A site that cannot make one stops no command.
+ * the same as InfluxQL. It goes to standard error. If the site cannot make one, a script needs
+ * --yes, as for a loss.
  */
 #ifndef CLIENT_CLI_OUTPUT_CLI_IMPACT_H
 #define CLIENT_CLI_OUTPUT_CLI_IMPACT_H
@@ -17,6 +18,7 @@
 /* By ascending severity. */
 enum cli_impact {
     CLI_IMPACT_HARMLESS,
+    CLI_IMPACT_UNKNOWN, /* The check has failed, so a loss is possible. */
     CLI_IMPACT_LOSS,    /* A reader that is not about to catch up loses rows. */
     CLI_IMPACT_REFUSED, /* The command must not go on. */
 };
@@ -24,13 +26,15 @@ enum cli_impact {
 /** Append a name in double quotes, or a string in single ones, as InfluxQL spells it. */
 void cli_impact_quote(struct bytes *out, char mark, struct slice text);
 
-/** Print the report for a statement, which is given without EXPLAIN, and free the statement. */
-enum cli_impact cli_impact_tell(const char *command, struct millrace *m, struct bytes *statement);
+/** Print the report for a statement, which is given without EXPLAIN, and free the statement. Unless
+ * `yes` is set, it waits up to the client's timeout for a shard that does not respond. */
+enum cli_impact cli_impact_tell(const char *command, struct millrace *m, struct bytes *statement,
+                                bool yes);
 
 /** Whether this process has printed such a line, which the statement repeats as a warning. */
 bool cli_impact_was_told(struct slice message);
 
-/** As cli_loss_confirm(), but a loss needs `yes` where there is no terminal. */
+/** As cli_loss_confirm(), but a possible loss needs `yes` where there is no terminal. */
 int cli_impact_confirm(const char *command, enum cli_impact impact, bool yes);
 
 #endif

@@ -3,7 +3,7 @@ import json
 import time
 
 import pytest
-from harness import must, wait_until
+from harness import millrace, must, wait_until
 from harness.influxql import results
 from harness.marks import POSITION, REPORT, SET, mark_call
 from harness.problems import wait_problem
@@ -114,6 +114,17 @@ def test_unread_rows_are_reported_and_their_loss_stays_visible(make_cluster):
     assert node.metric("millrace_dropped_unread_rows_total") > 0
     assert "uplink hq lost about" in cluster.run("status").stdout
     assert "uplink hq lost about" in cluster.run("uplink", "status").stdout
+
+
+def test_a_failed_check_for_unread_rows_stops_a_script(make_cluster):
+    cluster = make_cluster(shards=1, workers=1).start()
+    first, *others = cluster.nodes
+    write_days(first, "plant", series=1)
+    for node in others:
+        node.kill()
+    refused = millrace("delete", "--node", f"millrace://127.0.0.1:{first.native}/plant?timeout=3s", "--table", "pump",
+                       "--all")
+    assert refused.returncode == 1 and "the check for unread rows has failed" in refused.stderr, refused.stderr
 
 
 def test_a_query_that_fails_does_not_block_pruning_and_counts_its_losses(make_cluster):
