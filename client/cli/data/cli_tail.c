@@ -220,6 +220,11 @@ static int follow(struct tail *tail)
         code = cli_error("tail", CLI_FAILED, "%s and %s were skipped",
                          plural(tail->printer.unsaid_rows, "row").text,
                          plural(tail->printer.unsaid_values, "value").text);
+    if (code == CLI_OK && tail->lost)
+        code = cli_error("tail", CLI_FAILED,
+                         "the output may lack the rows that were removed; the position is saved, "
+                         "so the next run continues. To prevent this, read more often, or keep "
+                         "rows for longer");
     millrace_changes_close(tail->feed);
     cli_rows_fini(&tail->parts);
     cli_row_fini(&tail->printer);

@@ -2,6 +2,7 @@
 import json
 import signal
 import subprocess
+import time
 
 import pytest
 
@@ -79,6 +80,18 @@ def test_output_that_fails_does_not_advance_the_position(site):
         assert "cannot be written" in reader.stderr.read()
     assert reader.returncode == 1
     assert tail(site, "full", "--name", "n") == ["pump a=1i 1"]
+
+
+def test_rows_that_expire_unread_fail_one_run(site):
+    recent = f"pump a=3i {time.time_ns()}"
+    write(site, "aged", ["pump a=1i 1"])
+    tail(site, "aged", "--name", "n", "--all")
+    write(site, "aged", ["pump a=2i 2", recent])
+    must(site.run("db", "alter", "aged", "--retention", "1d", "--yes"))
+    wait_until(lambda: positions(site, "aged")["n"]["lost"], "nothing expires")
+    result = site.run("tail", "--db", "aged", "--name", "n", "--once")
+    assert (result.returncode, result.stdout) == (1, recent + "\n") and "may lack the rows" in result.stderr
+    assert tail(site, "aged", "--name", "n") == []
 
 
 def test_wrong_options_are_refused():
