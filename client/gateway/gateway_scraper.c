@@ -8,6 +8,7 @@
 #include "client/gateway/gateway_source.h"
 #include "client/gateway/scrape/scrape_http.h"
 #include "storage/base/clk.h"
+#include "storage/base/integers.h"
 #include "storage/base/log_line.h"
 #include "storage/base/thread.h"
 
@@ -34,8 +35,10 @@ struct job_target {
     /* When it was last scraped, and last had no problem; or else added. Guarded by the mutex. */
     uint64_t ended_ms, whole_ms;
     bool has_ended; /* A scrape has ended since this gateway got the job. Guarded by the mutex. */
-    struct gateway_share share;    /* Guarded by the mutex. */
-    int64_t slot_ns, done_ns;      /* The last slot whose scrape has begun, and has ended. */
+    struct gateway_share share; /* Guarded by the mutex. */
+    int64_t slot_ns, done_ns;   /* The last slot whose scrape has begun, and has ended. */
+    int64_t highest_ns; /* The latest slot whose scrape had begun when the time last went back. */
+    uint32_t setbacks;  /* How often the time went back too far to wait. */
     struct scrape_outcome outcome; /* That of the last scrape. Guarded by the mutex. */
 };
 
@@ -120,6 +123,12 @@ static uint64_t count_samples(const struct scrape_response *response)
     return count;
 }
 
+/* A slot that comes again may have samples from each earlier pass, which must not be replaced. */
+static int64_t time_of_scrape(const struct job_target *target)
+{
+    return target->slot_ns + (target->slot_ns <= target->highest_ns ? target->setbacks : 0);
+}
+
 static void on_response(void *ctx, struct scrape_response *response)
 {
     struct job_target *target = ctx;
@@ -128,7 +137,8 @@ static void on_response(void *ctx, struct scrape_response *response)
     struct scrape_outcome outcome = {.problem =
                                          "the scrape is discarded: site.buffer is nearly full"};
 
-    response->time_ns = target->done_ns = target->slot_ns;
+    target->done_ns = target->slot_ns;
+    response->time_ns = time_of_scrape(target);
     if (response->result.code != ERR_OK &&
         !gateway_lease_held(scraper->leases, (uint32_t)(target->job - scraper->set.jobs)))
         return;
@@ -180,6 +190,16 @@ static bool keeps_pace(const struct job_target *target)
     return true;
 }
 
+static void note_setback(struct job_target *target, int64_t back_ns)
+{
+    target->highest_ns = max_i64(target->highest_ns, target->slot_ns);
+    target->setbacks++;
+    log_every(LOG_EVERY_MS, LOG_WARN,
+              "job=%s: the site's time went back by %lld s, so new samples lie between the earlier "
+              "ones of that period; check the clocks of the nodes",
+              target->job->config->name, (long long)(back_ns / NS_PER_S));
+}
+
 /* Begin a scrape if one is due. `now_ns` is the site's time less the target's delay. Returns the
  * time until its next turn. */
 static int64_t start_if_due(struct job_target *target, int64_t now_ns)
@@ -188,7 +208,7 @@ static int64_t start_if_due(struct job_target *target, int64_t now_ns)
     int64_t late_ns = now_ns % job->every_ns, left_ns = job->every_ns - late_ns;
     int64_t back_ns = target->slot_ns - (now_ns - late_ns);
 
-    /* After the clock was set back, a scrape would overwrite the samples of its slot. But waiting
+    /* After the clock was set back, a scrape would add a second sample to its slot. But waiting
      * for a clock that was far ahead would leave the target unwatched. */
     if (target->slot_ns != target->done_ns || (back_ns >= 0 && back_ns <= PAUSE_MAX_NS) ||
         late_ns > left_ns || late_ns > LATE_MAX_NS)
@@ -196,10 +216,7 @@ static int64_t start_if_due(struct job_target *target, int64_t now_ns)
     if (!keeps_pace(target))
         return target->step_ns / 2;
     if (back_ns > 0)
-        log_every(LOG_EVERY_MS, LOG_WARN,
-                  "job=%s: the site's time went back by %lld s, so new samples replace any that "
-                  "have the same timestamps; check the clocks of the nodes",
-                  job->name, (long long)(back_ns / NS_PER_S));
+        note_setback(target, back_ns);
     target->slot_ns = now_ns - late_ns;
     if (target->config->source == SCRAPE_HTTP)
         scrape_http_start(target->scraper->http, job, target->config,
@@ -319,6 +336,8 @@ static enum err add_job(struct gateway_scraper *scraper, const struct scrape_job
             target->outcome = same->outcome;
             target->share = same->share;
             target->slot_ns = target->done_ns = same->done_ns;
+            target->highest_ns = same->highest_ns;
+            target->setbacks = same->setbacks;
             same->series = (struct scrape_series){0};
         }
     }

@@ -6,6 +6,7 @@ import json
 import signal
 import ssl
 import threading
+import time
 
 import pytest
 
@@ -242,6 +243,30 @@ def test_a_clock_that_is_set_back_a_little_overwrites_no_sample(make_cluster, tm
         assert "went back" not in gateway.said()
         clocks.set(node, -300)
         wait_until(lambda: "job=j: the site's time went back by 29" in gateway.said(), gateway.said)
+
+
+@pytest.mark.extra
+def test_a_clock_that_is_set_far_back_overwrites_no_sample(make_cluster, tmp_path, target):
+    def times_of(value):
+        lines = site.run("export", "--table", "a").stdout.splitlines()
+        return {int(line.split()[-1]) for line in lines if f" value={value} " in line}
+
+    site = make_cluster(nodes=1, shards=1, workers=1)
+    node, clocks = site.nodes[0], Clocks(site)
+    clocks.start(node)
+    site.wait_ready()
+    config = {"site": {"nodes": f"127.0.0.1:{node.native}"},
+              "scrape": [{"job": "j", "targets": [target.address], "every": "200ms"}]}
+    with Gateway(tmp_path / "gateway.yaml", config) as gateway:
+        first = wait_until(lambda: len(times := times_of(1)) >= 25 and times, gateway.said)
+        ahead_ns = max(first) + 200 * 10**9
+        target.serve(b"a 2\n")
+        clocks.set(node, 300)
+        wait_until(lambda: any(at > ahead_ns for at in times_of(2)), gateway.said)
+        target.serve(b"a 3\n")
+        clocks.set(node, (min(first) - time.time_ns()) / 10**9 - 2)
+        again = wait_until(lambda: {at for at in times_of(3) if max(first) <= at < ahead_ns}, gateway.said)
+    assert first <= times_of(1) and {at % 200_000_000 for at in again} == {1}
 
 
 @pytest.mark.extra
