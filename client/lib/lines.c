@@ -90,8 +90,7 @@ static enum err write_line(struct lines *lines, struct millrace *m, struct line 
     return client_write_fitted(m, series, line->time_ns, line->fields, line->field_count);
 }
 
-/* Whether the error is the fault of this line alone, so that the next one may be valid. */
-static bool is_bad_line(enum err err)
+bool lines_is_bad(enum err err)
 {
     return err == ERR_INVALID || err == ERR_LIMIT || err == ERR_TYPE_CONFLICT;
 }
@@ -116,7 +115,7 @@ enum err lines_write(struct lines *lines, struct millrace *m, const char *text, 
             lines->rows++;
             if (lines->on_row)
                 lines->on_row(lines->ctx, parser->number);
-        } else if (is_bad_line(err)) {
+        } else if (lines_is_bad(err)) {
             lines->bad++;
             if (lines->on_bad)
                 lines->on_bad(lines->ctx, parser->number);

@@ -43,6 +43,9 @@ void lines_fini(struct lines *lines);
 MUST_CHECK enum err lines_write(struct lines *lines, struct millrace *m, const char *text,
                                 size_t size, bool more, size_t *ret_used);
 
+/** Whether the error is the fault of one line alone, so that the next one may be valid. */
+bool lines_is_bad(enum err err);
+
 /** For a caller that parses lines itself: check the unit of a line's timestamp, or set `time_ns`.
  * Call stamps_fini() before each piece of the text. ERR_INVALID, ERR_LIMIT, ERR_NO_MEMORY. */
 MUST_CHECK enum err lines_date(struct lines *lines, struct millrace *m, struct line *line);

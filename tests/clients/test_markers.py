@@ -191,6 +191,8 @@ def check_copies(site, model):
         text = must(site.run(*command, "--db", "plant", *options))
         must(site.run("import", "--db", copy, *options, "-", data=text))
         check_influxql(site.nodes[0], copy, model)
+    must(site.run("import", "--db", "lines", "-", data=must(site.run("export", "--db", "plant", "--table", "opcua"))))
+    check_influxql(site.nodes[0], "lines", model)
 
 
 def test_all_readers_agree_with_the_model(make_cluster, tmp_path):

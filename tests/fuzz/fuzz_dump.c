@@ -40,6 +40,11 @@ static enum err on_lines(void *ctx, struct slice text, bool more, size_t *ret_us
     return ERR_OK;
 }
 
+static enum err on_marker(void *ctx, struct slice line)
+{
+    return on_lines(ctx, line, false, &(size_t){0});
+}
+
 static void on_other(void *ctx, struct slice line, bool skipped)
 {
     (void)ctx;
@@ -49,7 +54,7 @@ static void on_other(void *ctx, struct slice line, bool skipped)
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     struct line_parser parser;
-    const struct dump_sink sink = {&parser, on_declare, on_select, on_lines, on_other};
+    const struct dump_sink sink = {&parser, on_declare, on_select, on_lines, on_other, on_marker};
     struct dump dump = {0};
     enum err err = ERR_OK;
 

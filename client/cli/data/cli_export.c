@@ -54,8 +54,8 @@ static const char usage[] =
     "any existing file.\n"
     "\n"
     "Line protocol cannot represent NaN, infinities or names with control characters. They are\n"
-    "skipped and counted, and the exit code is 1. Staleness markers are skipped with only a note.\n"
-    "csv and jsonl can represent all data.\n"
+    "skipped and counted, and the exit code is 1. Staleness markers become comments, which only\n"
+    "millrace import and millrace write read. csv and jsonl can represent all data.\n"
     "\n"
     "TIME  now, -15m, 2026-01-31, 2026-01-31T12:00:00Z, 1700000000s, 1700000000000ms, ...\n"
     "\n"
@@ -327,20 +327,13 @@ static int export_all(struct export *export)
     return code;
 }
 
-/* At the end, report the values that line protocol cannot express. A staleness marker is no
- * reading, and each alarm that ends writes one, so markers alone are no failure. */
+/* At the end, report the values that line protocol cannot express. */
 static int name_unsaid(const struct export *export, int code)
 {
-    uint64_t markers = export->printer.unsaid_markers;
-    uint64_t values = export->printer.unsaid_values - markers;
+    uint64_t values = export->printer.unsaid_values;
 
     if (export->printer.raw && export->printer.format == CLI_ROW_CSV)
         cli_error("export", 0, "note: some text is not UTF-8: import it with --encoding bytes");
-    if (code == CLI_OK && markers > 0)
-        cli_error("export", 0,
-                  "note: line protocol has no staleness markers, so %s skipped; --format jsonl "
-                  "keeps them",
-                  plural_either(markers, "was", "were").text);
     if (code != CLI_OK || export->printer.unsaid_rows + values == 0)
         return code;
     return cli_error("export", CLI_FAILED,

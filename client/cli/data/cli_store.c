@@ -22,6 +22,7 @@
 #include "client/lib/lines.h"
 #include "client/millrace.h"
 #include "storage/base/clk.h"
+#include "storage/query/marker.h"
 #include "storage/text/epoch.h"
 #include "storage/text/plural.h"
 #include "storage/text/quote.h"
@@ -501,6 +502,46 @@ static enum err guard_row(void *ctx, const struct line *row, bool any_bytes)
     return cli_guard_row(&run->guard, row, origin);
 }
 
+/* ---- Staleness markers --------------------------------------------------------------------- */
+
+static enum err parse_marker(struct store_run *run, struct slice text)
+{
+    struct line_parser *parser = &run->lines.parser;
+    struct line *line = run->lines.line;
+    enum err err;
+
+    line_parser_feed(parser, text.data, text.size, parser->lines);
+    parser->more = false;
+    parser->encoding = run->encoding;
+    err = line_parser_next(parser, line);
+    if (err != ERR_OK)
+        return err;
+    if (!line->has_time)
+        return err_set(ERR_INVALID, "the staleness marker has no timestamp");
+    for (uint32_t i = 0; i < line->field_count; i++)
+        line->fields[i] =
+            (struct line_field){line->fields[i].name, FIELD_FLOAT, .bits = MARKER_BITS};
+    return check_end(run, line);
+}
+
+static enum err store_marker(void *ctx, struct slice text)
+{
+    struct store_run *run = ctx;
+    struct intake_typed typed = {run->lines.line, .any_bytes = run->encoding == ENCODING_BYTES};
+    enum err err = parse_marker(run, text);
+
+    typed.line = run->lines.parser.number;
+    if (err == ERR_OK && run->options->is_import)
+        return intake_take(run->intake, run->step, &typed);
+    if (err == ERR_OK)
+        err = store_row(run, run->lines.line,
+                        &(struct cli_held_origin){.any_bytes = typed.any_bytes});
+    if (!lines_is_bad(err))
+        return err == ERR_END ? ERR_OK : err;
+    name_bad(run, typed.line);
+    return ERR_OK;
+}
+
 /* ---- Files --------------------------------------------------------------------------------- */
 
 static void drop_start(struct bytes *text, size_t size)
@@ -533,7 +574,8 @@ static int fail(struct store_run *run, enum err err)
 /* Take the complete records of a text. */
 static enum err feed(struct store_run *run, struct slice text, bool more, size_t *ret_used)
 {
-    const struct dump_sink sink = {run, on_declare, on_select, store_lines, on_other_line};
+    const struct dump_sink sink = {run,         on_declare,    on_select,
+                                   store_lines, on_other_line, store_marker};
 
     if (run->is_promtool)
         return import_samples(run, text, more, ret_used);

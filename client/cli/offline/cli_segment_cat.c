@@ -371,10 +371,6 @@ static int finish(struct cat *cat, enum err err)
                          "%s: the directory has a bad checksum, so a field may have a wrong name "
                          "or type, and rows a wrong table: check them before you write them back",
                          segment_path(cat->segment));
-    /* As in an export, a staleness marker is no reading. Salvage must keep those too. */
-    if (cat->printer.unsaid_rows == 0 && !cat->options->salvage &&
-        cat->printer.unsaid_values == cat->printer.unsaid_markers)
-        has_skipped = false;
     return cat->lost > 0 || has_skipped ? CLI_FAILED : CLI_OK;
 }
 

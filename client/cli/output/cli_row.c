@@ -9,6 +9,7 @@
 #include "client/cli/common/cli_time.h"
 #include "client/cli/output/cli_csv.h"
 #include "client/cli/output/cli_print.h"
+#include "client/cli/read/dump.h"
 #include "client/cli/read/formula.h"
 #include "client/common/formats/line_write.h"
 #include "storage/base/utf8.h"
@@ -98,6 +99,29 @@ static void number_text(enum field_type type, uint64_t bits, char room[CLI_PRINT
 
 /* ---- Line protocol ------------------------------------------------------------------------- */
 
+static bool is_marker(const struct cli_row_printer *printer, const struct cli_row *row, uint32_t at)
+{
+    return row->cells[at].present && printer->fields[at].type == FIELD_FLOAT &&
+           marker_is(row->cells[at].bits);
+}
+
+static void print_marker(struct cli_row_printer *printer, const struct cli_row *row,
+                         struct slice field)
+{
+    struct bytes *line = &printer->line;
+    size_t start = line->size;
+    bool is_written;
+
+    bytes_put_text(line, DUMP_MARKER);
+    is_written = line_write_head(row->table, row->tags, row->tag_count, line) &&
+                 line_write_field(true, field, FIELD_BOOL, true, (struct slice){0}, line);
+    line_write_time(row->time_ns, line);
+    if (!is_written || line->size - start > DUMP_DIRECTIVE_SIZE_MAX) {
+        line->size = start;
+        printer->unsaid_values++;
+    }
+}
+
 static bool print_line(struct cli_row_printer *printer, const struct cli_row *row)
 {
     struct bytes *line = &printer->line;
@@ -116,7 +140,7 @@ static bool print_line(struct cli_row_printer *printer, const struct cli_row *ro
              at++) {
             const struct cli_row_cell *cell = &row->cells[at];
 
-            if (!cell->present)
+            if (!cell->present || is_marker(printer, row, at))
                 continue;
             if (line_write_field(fields == 0, printer->fields[at].name, printer->fields[at].type,
                                  cell->bits, cell->text, line)) {
@@ -124,13 +148,14 @@ static bool print_line(struct cli_row_printer *printer, const struct cli_row *ro
                 continue;
             }
             printer->unsaid_values++;
-            printer->unsaid_markers +=
-                printer->fields[at].type == FIELD_FLOAT && marker_is(cell->bits);
         }
         line_write_time(row->time_ns, line);
         if (fields == 0)
             line->size = start;
     }
+    for (at = 0; at < printer->field_count; at++)
+        if (is_marker(printer, row, at))
+            print_marker(printer, row, printer->fields[at].name);
     return true;
 }
 

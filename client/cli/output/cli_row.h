@@ -9,7 +9,7 @@
  *              "fields":{"n":3,"usage":1.5}}                          in one line
  *
  * Reading them back gives the same bits. What line protocol cannot express is left out and counted
- * (line_write.h).
+ * (line_write.h), except for staleness markers, which become comments (dump.h).
  *
  * CSV     RFC 4180. A column's name says whether it is a tag, or which type the field has. If there
  *         is nothing between two commas, the row has no such value. An empty string is "".
@@ -80,7 +80,6 @@ struct cli_row_printer {
     uint64_t bytes; /* Bytes printed so far. */
     /* Rows and values left out, because line protocol cannot express them. */
     uint64_t unsaid_rows, unsaid_values;
-    uint64_t unsaid_markers; /* Those of the values that are staleness markers. */
 
     /* CSV: the columns of the header. Tags are sorted by name, fields are in the order in which
      * they were first seen. */

@@ -9,8 +9,6 @@
 #define CONTEXT_DATABASE "# CONTEXT-DATABASE:"
 #define CONTEXT_POLICY   "# CONTEXT-RETENTION-POLICY:"
 
-enum { DIRECTIVE_SIZE_MAX = 8 * NAME_SIZE_MAX }; /* This also limits the size of a statement. */
-
 void dump_reset(struct dump *dump)
 {
     bytes_fini(&dump->declared);
@@ -149,7 +147,7 @@ static enum err end_ddl(struct dump *dump, const struct dump_sink *sink)
 static bool is_directive(struct slice line)
 {
     return slice_starts_with(line, CONTEXT_DATABASE) || slice_starts_with(line, CONTEXT_POLICY) ||
-           slice_equal(line, (struct slice){"# DDL", 5});
+           slice_starts_with(line, DUMP_MARKER) || slice_equal(line, (struct slice){"# DDL", 5});
 }
 
 static enum err read_directive(struct dump *dump, struct slice line)
@@ -200,6 +198,12 @@ static bool has_row(struct slice text)
     return false;
 }
 
+static enum err select_context(struct dump *dump, const struct dump_sink *sink)
+{
+    dump->moved = false;
+    return sink->select(sink->ctx, &dump->context);
+}
+
 /* Pass the text from *used up to `end` to the sink, and advance *used. */
 static enum err pass_rows(struct dump *dump, const struct dump_sink *sink, struct slice text,
                           size_t end, bool more, size_t *used)
@@ -209,14 +213,29 @@ static enum err pass_rows(struct dump *dump, const struct dump_sink *sink, struc
     enum err err = ERR_OK;
 
     /* A context takes two lines, and is complete only when a row follows. */
-    if (dump->moved && has_row(rows)) {
-        dump->moved = false;
-        err = sink->select(sink->ctx, &dump->context);
-    }
+    if (dump->moved && has_row(rows))
+        err = select_context(dump, sink);
     if (err == ERR_OK)
         err = sink->lines(sink->ctx, rows, more, &size);
     *used += size;
     dump->scanned = end - *used;
+    return err;
+}
+
+static enum err pass_directive(struct dump *dump, const struct dump_sink *sink, struct slice line)
+{
+    size_t prefix = strlen(DUMP_MARKER);
+    enum err err;
+
+    if (slice_starts_with(line, DUMP_MARKER)) {
+        struct slice rest = {line.data + prefix, line.size - prefix};
+
+        err = dump->moved ? select_context(dump, sink) : ERR_OK;
+        return err == ERR_OK ? sink->marker(sink->ctx, rest) : err;
+    }
+    err = read_directive(dump, trim(line));
+    if (err == ERR_OK)
+        sink->other(sink->ctx, line, false);
     return err;
 }
 
@@ -239,7 +258,7 @@ enum err dump_feed(struct dump *dump, const struct dump_sink *sink, struct slice
 
     while (err == ERR_OK && (at = dump->in_ddl ? at : find_comment(text, at)) < text.size) {
         struct slice line = line_at(text, at);
-        bool is_short = line.size <= DIRECTIVE_SIZE_MAX;
+        bool is_short = line.size <= DUMP_DIRECTIVE_SIZE_MAX;
 
         if (more && is_short && line.data[line.size - 1] != '\n')
             break; /* The next piece shows what it is. */
@@ -254,10 +273,8 @@ enum err dump_feed(struct dump *dump, const struct dump_sink *sink, struct slice
         if (is_short && is_directive(trim(line))) {
             err = pass_rows(dump, sink, text, at, true, &used);
             /* If the sink has left an unfinished row, this line is part of a string. */
-            if (err == ERR_OK && used == at && (err = read_directive(dump, trim(line))) == ERR_OK) {
-                sink->other(sink->ctx, line, false);
+            if (err == ERR_OK && used == at && (err = pass_directive(dump, sink, line)) == ERR_OK)
                 used += line.size;
-            }
         }
         at += line.size;
     }

@@ -12,6 +12,11 @@
  * never executed: CREATE DATABASE and CREATE RETENTION POLICY are parsed, and other statements are
  * skipped. A directive inside a string value is data.
  *
+ * Line protocol has no NaN, so Millrace's own exports put each staleness marker into a comment. The
+ * rest of that comment is a line, whose value means nothing:
+ *
+ *     # millrace: stale pump,hall=north bar=true 1700000000000000000
+ *
  * Memory    Up to 9 MiB for the policies that the DDL declares.
  * Thread    The caller's.
  */
@@ -23,7 +28,11 @@
 #include "storage/base/err.h"
 #include "storage/base/types.h"
 
+#define DUMP_MARKER "# millrace: stale "
+
 enum { DUMP_DURATION_SIZE = 32, DUMP_POLICIES_MAX = 4096 };
+/* The limit for the line of a directive, a statement or a marker. */
+enum { DUMP_DIRECTIVE_SIZE_MAX = 8 * NAME_SIZE_MAX };
 
 struct dump_policy {
     char database[NAME_SIZE_MAX + 1];  /* It is empty if the dump does not name it. */
@@ -44,6 +53,8 @@ struct dump_sink {
     /** A line that is not line protocol was consumed. `skipped` is set for an unsupported
      * statement. */
     void (*other)(void *ctx, struct slice line, bool skipped);
+    /** Consume what follows DUMP_MARKER in a line, including its newline. */
+    enum err (*marker)(void *ctx, struct slice line);
 };
 
 /** A zeroed struct is at the start of a text. */

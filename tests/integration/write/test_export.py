@@ -109,16 +109,31 @@ def test_an_export_has_what_was_asked_for(cluster, tmp_path):
     assert len(whole.read_text().splitlines()) == 100
 
 
-def test_staleness_markers_do_not_fail_an_export_but_other_nans_do(cluster, tmp_path):
-    def store(table, value):
-        row = {"time": "2026-01-31T00:00:00Z", "table": table, "tags": {}, "fields": {"value": value}}
+def test_line_protocol_keeps_staleness_markers_but_fails_for_other_nans(cluster, tmp_path):
+    def rows(database):
+        exported = cluster.run("export", "--db", database, "--format", "jsonl").stdout
+        return [json.loads(line) | {"database": None} for line in exported.splitlines()]
+
+    def store(table, value, **others):
+        row = {"time": "2026-01-31T00:00:00Z", "table": table, "tags": {}, "fields": {"value": value, **others}}
         assert cluster.run("import", "--format", "jsonl", data=json.dumps(row)).returncode == 0
 
-    store("oven", 274.0)
-    store("ALERTS", {"float": "0x7ff0000000000002"})
+    marker = {"float": "0x7ff0000000000002"}
+    store("oven", 274.0, door=marker)
+    store("ALERTS", marker)
     result = cluster.run("export", str(tmp_path / "all.lp"))
-    assert result.returncode == 0 and "staleness markers, so 1 was skipped" in result.stderr, result.stderr
-    assert (tmp_path / "all.lp").read_text() == "oven value=274 1769817600000000000\n"
+    assert (result.returncode, result.stderr) == (0, "")
+    text = (tmp_path / "all.lp").read_text()
+    assert text.splitlines() == ["# millrace: stale ALERTS value=true 1769817600000000000",
+                                 "oven value=274 1769817600000000000",
+                                 "# millrace: stale oven door=true 1769817600000000000"]
+    for database, command, source in [("file", "import", tmp_path / "all.lp"), ("file", "import", tmp_path / "all.lp"),
+                                      ("piped", "import", "-"), ("written", "write", "-")]:
+        result = cluster.run(command, "--db", database, source, data=text)
+        assert result.returncode == 0 and rows(database) == rows("default"), result.stderr
+    for command in "import", "write":
+        result = cluster.run(command, "--db", "cut", "-", data=text + "# millrace: stale oven door=true\n")
+        assert result.returncode == 1 and "line 4: the staleness marker has no timestamp" in result.stderr
     store("probe", {"float": "nan"})
     result = cluster.run("export")
     assert result.returncode == 1 and " 1 value (NaN" in result.stderr, result.stderr

@@ -57,13 +57,19 @@ static void on_other(void *ctx, struct slice line, bool skipped)
         RECORD(recorder, "<%.*s>", (int)line.size, line.data);
 }
 
+static enum err on_marker(void *ctx, struct slice line)
+{
+    RECORD((struct recorder *)ctx, "stale:");
+    return on_lines(ctx, line, false, &(size_t){0});
+}
+
 static void check(const char *text, const char *wanted)
 {
     size_t size = strlen(text);
 
     for (size_t step = 1; step <= size; step++) {
         struct recorder recorder = {0};
-        struct dump_sink sink = {&recorder, on_declare, on_select, on_lines, on_other};
+        struct dump_sink sink = {&recorder, on_declare, on_select, on_lines, on_other, on_marker};
         struct dump dump = {0};
         enum err err = ERR_OK;
 
@@ -113,4 +119,12 @@ Test(dump, stops_at_a_malformed_create_statement)
     check("# DDL\nCREATE DATABASE a; DROP DATABASE b\n", err_name(ERR_CORRUPT));
     check("# DDL\nCREATE DATABASE a WITH DURATION \"1d; DROP DATABASE b\"\n",
           err_name(ERR_CORRUPT));
+}
+
+Test(dump, finds_staleness_markers_outside_strings)
+{
+    check("# a comment\n" DUMP_MARKER "a v=true 1\nb s=\"\n" DUMP_MARKER "c v=true 1\n\"\n",
+          "stale:a2 b3 ");
+    check("# DDL\n" DUMP_MARKER "a v=true 1\n# CONTEXT-DATABASE:x\n" DUMP_MARKER "b v=true 1",
+          "stale:a2 [x|]stale:b4 ");
 }
