@@ -5,7 +5,7 @@ Privileges are granted once, and are the owner's from then on. So are the settin
 A session can change its own timeouts, so they are only defaults. What bounds it is the extension's guard.h, which
 applies to the members of millrace_bi, and end_long_transactions(), which the timer calls.
 """
-from postgresql import Server, identifier, literal, warn
+from postgresql import Failure, Server, identifier, literal, warn
 
 GROUP = "millrace_bi"
 CONNECTIONS_MAX = 40  # Of PostgreSQL's 100.
@@ -111,8 +111,8 @@ def end_long_transactions(server: Server) -> None:
         warn(line)
 
 
-def warn_of_leaks(server: Server, database: str) -> None:
-    """A REVOKE on a view, or on one of several policies, looks as if it had hidden the table."""
+def check_hidden_tables(server: Server, database: str) -> None:
+    """A REVOKE on a view, or on one of several policies, looks as if it had hidden the table. That is a failure."""
     role = name_for(database)
     leaks = server.sql(database, f"""
         WITH tables AS (
@@ -128,6 +128,7 @@ def warn_of_leaks(server: Server, database: str) -> None:
         UNION ALL
         SELECT 'USAGE ON FOREIGN SERVER millrace_public'
         WHERE has_server_privilege({literal(role)}, 'millrace_public', 'USAGE') AND EXISTS (TABLE hidden)""")
-    for leak in leaks.splitlines():
-        warn(f"{role} can still read a table that was revoked from it. To hide it, run in {database}:\n  "
-             f"REVOKE {leak} FROM {identifier(role)}")
+    if leaks:
+        statements = "".join(f"\n  REVOKE {leak} FROM {identifier(role)};" for leak in leaks.splitlines())
+        raise Failure(f"{role} can still read a table that was revoked from it. The server is set up. To hide the "
+                      f"table, run this in {database}, and then repeat serve:{statements}")

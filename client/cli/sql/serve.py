@@ -352,7 +352,6 @@ def admit(server: Server, reader: Connection, password_file: pathlib.Path) -> No
     if roles.limit(server, reader.name):
         changes.append(f"set the limits of {role}")
     set_password(server, role, password_file)
-    roles.warn_of_leaks(server, reader.name)
 
 
 # ---- Commands ----
@@ -412,6 +411,7 @@ def serve(admin: Connection, listen: str, port: int) -> None:
         if not is_active(TIMER):
             changes.append(f"started {TIMER}")
         run("systemctl", "enable", "--now", TIMER)
+        roles.check_hidden_tables(server, reader.name)
     url = f"jdbc:postgresql://{f'[{host}]' if ':' in host else host}:{server.port}/{admin.name}"
     print("".join(f"Changed: {change}\n" for change in changes) + f"""
 Settings for the PostgreSQL connector of a BI tool:

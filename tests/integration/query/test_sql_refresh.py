@@ -71,7 +71,7 @@ class Database:
         """What `serve` does once its server runs. Returns whether it has changed anything."""
         changed = roles.grant(self.cluster, self.name, "unused") | roles.limit(self.cluster, self.name)
         self.sql("ALTER USER MAPPING FOR PUBLIC SERVER millrace_public OPTIONS (DROP token)")  # This site has none.
-        roles.warn_of_leaks(self.cluster, self.name)
+        roles.check_hidden_tables(self.cluster, self.name)
         return changed
 
     def copy(self):
@@ -407,8 +407,9 @@ def test_serve_keeps_a_revoked_table_hidden(db, capsys):
     reader = db.connect(db.role)
     assert reader("SELECT wages.f, m.f FROM wages, month.wages m") == [(1, 2)]
     sql(f"REVOKE ALL ON wages FROM {db.role}; DROP FOREIGN TABLE millrace_public.gone CASCADE")
-    assert not db.serve()
-    sql(capsys.readouterr().err.splitlines()[-1])
+    with pytest.raises(roles.Failure, match="can still read") as leak:
+        db.serve()
+    sql(str(leak.value).splitlines()[-1])
     db.add_policy("year")
     db.write("wages f=3 1\nt f=3 1\ngone f=3 1\n", "year")
     db.refresh("wages g=1 1\n")
@@ -419,7 +420,8 @@ def test_serve_keeps_a_revoked_table_hidden(db, capsys):
                    "millrace.influxql('SELECT f FROM wages') AS (f float8)"):
         assert "permission denied" in reader.error(f"SELECT * FROM {source}"), source
     sql(f"GRANT USAGE ON FOREIGN SERVER millrace_public TO {db.role}")
-    assert not db.serve() and "REVOKE USAGE ON FOREIGN SERVER" in capsys.readouterr().err
+    with pytest.raises(roles.Failure, match="REVOKE USAGE ON FOREIGN SERVER"):
+        db.serve()
 
 
 def test_bi_user_can_neither_write_nor_lock(db):
