@@ -320,9 +320,39 @@ static bool is_like_time(struct slice text)
            calendar_read(text, NULL, &ns) != ERR_NOT_FOUND;
 }
 
-static enum err pass_over(struct csv *csv, struct draft *draft, struct slice record)
+/* Whether a record above the header has a time, first or in the rows' column, and a number. */
+static bool is_dated_reading(struct csv *csv, const struct draft *draft, struct slice record)
+{
+    bool has_time = false, has_number = false;
+
+    if (csv_cells_split(&csv->cells, record, csv->layout.separator) != ERR_OK)
+        return false;
+    for (uint32_t i = 0; i < csv->cells.count; i++) {
+        struct slice cell = csv_cells_at(&csv->cells, i);
+
+        if (!has_time && (i == 0 || i == csv->layout.time_at) &&
+            draft_time_kind(draft, cell) > DRAFT_TIME_CLOCK)
+            has_time = true;
+        else
+            has_number |= cell_look(cell) >= CELL_WHOLE;
+    }
+    return has_time && has_number;
+}
+
+/* Whether a record above the header is a row. A preamble may have a single dated reading. */
+static bool is_row_above(struct csv *csv, const struct draft *draft, struct slice record)
 {
     const struct csv_layout *layout = &csv->layout;
+
+    if (record.data[0] != '#' && is_dated_reading(csv, draft, record) && csv->dated++ > 0)
+        return true;
+    return csv_cells_split(&csv->cells, record, layout->separator) == ERR_OK &&
+           csv->cells.filled == layout->width && csv->cells.filled > 2 &&
+           draft_time_kind(draft, csv_cells_at(&csv->cells, layout->time_at)) > DRAFT_TIME_NUMBER;
+}
+
+static enum err pass_over(struct csv *csv, struct draft *draft, struct slice record)
+{
     struct slice first = {record.data, 0};
 
     while (first.size < record.size && strchr(",;\t", record.data[first.size]) == NULL)
@@ -334,12 +364,8 @@ static enum err pass_over(struct csv *csv, struct draft *draft, struct slice rec
     if (csv->state == CSV_ABOVE && csv->above > CSV_ABOVE_MAX)
         return csv_end(csv, draft);
     if (csv->state == CSV_LOST ||
-        (layout->line == 0
-             ? first.size < record.size && is_like_time(first)
-             : csv_cells_split(&csv->cells, record, layout->separator) == ERR_OK &&
-                   csv->cells.filled == layout->width && csv->cells.filled > 2 &&
-                   draft_time_kind(draft, csv_cells_at(&csv->cells, layout->time_at)) >
-                       DRAFT_TIME_NUMBER))
+        (csv->layout.line == 0 ? first.size < record.size && is_like_time(first)
+                               : is_row_above(csv, draft, record)))
         return err_set(ERR_INVALID, "no valid header precedes this row");
     return ERR_OK;
 }
@@ -367,13 +393,16 @@ static bool is_text(const struct csv *csv, struct slice time)
 }
 
 /* Whether a record that begins with # is a comment, and not a row whose first cell is invalid. */
-static bool is_comment(const struct csv *csv)
+static bool is_comment(const struct csv *csv, const struct draft *draft)
 {
     struct slice first = csv_cells_at(&csv->cells, 0);
+    struct slice time = csv_cells_at(&csv->cells, csv->header.time_at);
 
+    /* Prose may have any number in the place of the time. */
+    if (csv->cells.count < csv->header.count && (first.size < 2 || first.data[1] == ' '))
+        return csv->header.time_at == 0 || draft_time_kind(draft, time) <= DRAFT_TIME_NUMBER;
     if (csv->cells.count < csv->header.count)
-        return first.size < 2 || first.data[1] == ' ' ||
-               !is_like_time(csv_cells_at(&csv->cells, csv->header.time_at));
+        return !is_like_time(time);
     return csv->header.time_at == 0 && !(csv->cells.filled > 1 && cell_is_error(first));
 }
 
@@ -423,7 +452,7 @@ static enum err read_under_header(struct csv *csv, struct draft *draft, struct s
     enum err err = csv_cells_split(&csv->cells, record, csv->separator);
     struct slice time = csv_cells_at(&csv->cells, header->time_at);
 
-    if (record.data[0] == '#' && is_comment(csv)) {
+    if (record.data[0] == '#' && is_comment(csv, draft)) {
         draft->summary.skipped += !draft->surveying;
         draft_time_see_words(draft, record);
         draft_note(draft, DRAFT_COMMENT, "\"%s\" is treated as a comment", quote(record).text);

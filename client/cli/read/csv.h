@@ -43,6 +43,7 @@ struct csv {
     bool after_units;   /* The previous record was the row of units of a TOA5 file. */
     uint32_t above;     /* The number of records before the first header. */
     uint32_t undivided; /* Those of them that have no separator. */
+    uint32_t dated;     /* Those of them that have a time and a number. */
     struct quote first; /* The first of them. */
     struct csv_cells cells;
     struct bytes buffer; /* Owned: the tags of a list without their escapes, or a header. */

@@ -224,6 +224,8 @@ bool draft_is_listed(struct draft *draft, struct slice *name, bool is_path);
 MUST_CHECK enum err draft_check_names(const struct draft *draft);
 /** End the survey. Returns ERR_CANCELED if it has left open whether a column has lists. */
 MUST_CHECK enum err draft_check_lists(const struct draft *draft);
+/** End the survey. Returns ERR_CANCELED if a new field would drop the leading zeros of codes. */
+MUST_CHECK enum err draft_codes_check(struct draft *draft);
 
 /** The number that an option gives a column, from 1. It is 0 for a name, or if `option` is NULL. */
 uint32_t draft_column_number(const char *option);

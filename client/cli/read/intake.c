@@ -404,6 +404,8 @@ static enum err survey(struct intake *intake, struct slice text, bool more, size
         err = draft_time_check(&intake->draft);
     if (err == ERR_OK && !(more && intake->is_first_pass))
         err = draft_check_lists(&intake->draft);
+    if (err == ERR_OK && !(more && intake->is_first_pass))
+        err = draft_codes_check(&intake->draft);
     if (err != ERR_OK || intake->has_unread || intake->draft.options->has_more_texts)
         return err;
     return more && !recall_names(intake) ? ERR_OK : draft_check_names(&intake->draft);

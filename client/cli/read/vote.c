@@ -90,6 +90,7 @@ void vote_add(struct vote *vote, struct slice text, bool is_integer)
         return;
     vote->integers += is_integer;
     vote->floats += !is_integer;
+    vote->padded += look == CELL_WHOLE && text.size > 2 && *text.data == '0';
     vote->has_fraction |= look >= CELL_POINT;
     vote->has_point |= look == CELL_POINT && groups == CELL_UNGROUPED;
     if (look != CELL_FLOAT || cell_has_digit_first(text)) {
@@ -131,6 +132,11 @@ bool vote_has_identifiers(const struct vote *vote)
 {
     return vote->identifiers > (vote->integers + vote->floats) / STRAY_SHARE &&
            vote->width != UINT8_MAX && !vote->has_fraction;
+}
+
+bool vote_has_padding(const struct vote *vote)
+{
+    return vote->padded > (vote->integers + vote->floats) / STRAY_SHARE && !vote->has_fraction;
 }
 
 bool vote_has_groups(const struct vote *vote, enum cell_groups groups)

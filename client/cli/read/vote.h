@@ -38,6 +38,7 @@ struct vote {
     uint64_t words, codes, identifiers;
     uint64_t lists, too_large; /* The values of CELL_LIST, and the numbers that no type holds. */
     uint64_t letter_codes;     /* The texts such as A12, which are either words or codes. */
+    uint64_t padded;           /* The whole numbers of three or more digits that begin with 0. */
     uint16_t hashes[VOTE_WORDS_MAX]; /* Of the distinct words and letter codes. */
     uint8_t distinct;                /* Their number, up to VOTE_WORDS_MAX + 1. */
     uint8_t width; /* The bytes of each number and code; 0: there is none; UINT8_MAX: they vary. */
@@ -58,6 +59,9 @@ void vote_add_string(struct vote *vote, struct slice text);
 
 /** Whether the values so far are identifiers, by the first rule. */
 bool vote_has_identifiers(const struct vote *vote);
+/** Whether all numbers are whole, and more than one in 10,000 is written like 007. Two digits do
+ * not count, since months and hours are written like that. */
+bool vote_has_padding(const struct vote *vote);
 /** Whether the values leave open that a number with these groups is an amount, and not a list. */
 bool vote_doubts(const struct vote *vote, enum cell_groups groups);
 /** Whether it has values such as 4,5, and none that shows them to be numbers, such as 4.5. */

@@ -316,7 +316,6 @@ Test(intake, guesses_nothing_in_silence)
          "",
          "end 0: line 3: the row has the same timestamp as line 2"},
         {{.table = "t"}, "time,host\n2026-01-31,a\n", "t host=\"a\" 0\n", "=host   string"},
-        {{.table = "t"}, "time,id\n2026-01-31,007\n", "t id=7 0\n", "keeps zeros"},
     };
 
     check(examples, sizeof examples / sizeof *examples);
