@@ -296,7 +296,7 @@ static int export_all(struct export *export)
                                  .consistency = export->query.consistency,
                                  .timeout_ms = export->query.timeout_ms,
                                  .again_ms = export->query.again_ms};
-    struct millrace_result *tables;
+    struct millrace_result *tables = NULL;
     struct millrace_query selection = export->query;
     enum millrace_code got;
     enum err err;
