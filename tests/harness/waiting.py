@@ -8,6 +8,8 @@ import re
 import time
 from typing import Any, Callable, Optional, TypeVar
 
+from sitesim import control
+
 TIME_SCALE = int(os.environ.get("TIME_SCALE", "1"))
 TIMEOUT = 120 * TIME_SCALE
 
@@ -22,6 +24,10 @@ CLOSE_TIMEOUT = 50
 # The longest pause between checks that each start a program, which takes tens of milliseconds with a sanitizer.
 COMMAND_PAUSE = 0.3
 
+# In a simulation, only the checks take real time. So a pause may last for this share of the wait so far, up to a limit.
+SIMULATED_PAUSE_SHARE = 0.1
+SIMULATED_PAUSE_MAX = 1.0
+
 # What a node responds while it has no leader, or has only just found one.
 ELECTION = r"leader|\byet\b|has not caught up"
 
@@ -34,11 +40,13 @@ Result = TypeVar("Result")
 def wait_until(condition: Callable[[], Optional[Result]], what: object, timeout: float = TIMEOUT,
                pause_max: float = 0.1) -> Result:
     """Return the first true result of `condition`. At the deadline, fail with `what`, which may be a function."""
-    deadline, pause = time.monotonic() + timeout, 0.01
+    start, pause = time.monotonic(), 0.01
     while not (result := condition()):
-        if time.monotonic() > deadline:
+        waited = time.monotonic() - start
+        if waited > timeout:
             raise AssertionError(f"after {timeout:.0f} s: {what() if callable(what) else what}")
-        time.sleep(pause)
+        pause_min = min(waited * SIMULATED_PAUSE_SHARE, SIMULATED_PAUSE_MAX) if control.is_simulated() else 0
+        time.sleep(max(pause, pause_min))
         pause = min(pause * 1.5, pause_max)
     return result
 
