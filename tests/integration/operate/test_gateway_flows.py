@@ -9,8 +9,6 @@ from harness import must, release_ports, releases, reserve_ports, wait_until
 from harness.modbus import Devices, Gateway
 from harness.problems import listed, wait_problem
 
-pytestmark = pytest.mark.default_election_timeout
-
 PROFILES = {"meter": {"fields": {"a": {"holding": 0}}}}
 
 
@@ -47,6 +45,7 @@ def post(port, path, body):
         return f"{code >> 5}.{code & 31:02}"
 
 
+@pytest.mark.simulated
 def test_each_source_fails_alone_and_recovers(make_cluster, tmp_path, closed):
     site = make_cluster(nodes=1, shards=1, workers=1).start()
     node, target = site.nodes[0], f"127.0.0.1:{closed}"
@@ -75,6 +74,7 @@ def test_each_source_fails_alone_and_recovers(make_cluster, tmp_path, closed):
             wait_until(lambda: not flows(node), lambda: listed(node), pause_max=1)
 
 
+@pytest.mark.simulated
 def test_rejected_and_dropped_rows_are_losses_of_their_own_source(make_cluster, tmp_path, closed):
     site = make_cluster(nodes=1, shards=1, workers=1).start()
     node = site.nodes[0]
@@ -96,7 +96,7 @@ def test_rejected_and_dropped_rows_are_losses_of_their_own_source(make_cluster, 
     wait_until(lambda: {("flow_loss", "bus", ""), ("flow_loss", "scrape", "")} <= flows(node), lambda: listed(node))
 
 
-@pytest.mark.long
+@pytest.mark.simulated
 @pytest.mark.parametrize("older", ["site", "gateway"])
 def test_problems_cross_between_releases(make_cluster, tmp_path, closed, older):
     old = {"programs": releases.programs(releases.PREVIOUS)}
@@ -109,7 +109,7 @@ def test_problems_cross_between_releases(make_cluster, tmp_path, closed, older):
         assert site.run("status").returncode == 1
 
 
-@pytest.mark.long
+@pytest.mark.simulated
 def test_healthy_gateways_have_no_problem_through_a_reload_a_failover_and_an_election(make_cluster, tmp_path, closed):
     site = make_cluster(shards=1, workers=1).start()
     leader = next(node for node in site.nodes if node.number == node.status()["meta_leader"])

@@ -10,6 +10,8 @@ from harness.opcua import Collection, Server
 from harness.problems import listed, wait_problem
 from harness.switched import Switched, exporter, meter
 
+pytestmark = pytest.mark.simulated
+
 
 @pytest.fixture
 def site(make_cluster):
@@ -34,7 +36,6 @@ def unplugged(stack):
     return "%s:%d" % listener.getsockname()
 
 
-@pytest.mark.long
 def test_only_silence_at_its_address_means_that_a_machine_is_off(site, tmp_path):
     with contextlib.ExitStack() as stack:
         off, garbage, mute, busy, empty = (stack.enter_context(Switched(respond)) for respond in (
@@ -62,7 +63,6 @@ def test_only_silence_at_its_address_means_that_a_machine_is_off(site, tmp_path)
         wait_until(lambda: stopped() == wanted, lambda: of_kind(site, "flow_stopped"), pause_max=1)
 
 
-@pytest.mark.long
 def test_an_acknowledgment_covers_an_outage_and_its_gap_but_not_the_next_fault(site, tmp_path):
     node = site.nodes[0]
     with Server(tmp_path / "server") as server:
@@ -85,7 +85,6 @@ def test_an_acknowledgment_covers_an_outage_and_its_gap_but_not_the_next_fault(s
             assert (fault["id"], fault["acknowledged"], listed(node)[0]) == (outage["id"], False, 1)
 
 
-@pytest.mark.long
 def test_the_gap_of_a_crash_is_a_loss_unlike_that_of_a_restart(site, tmp_path):
     with Server(tmp_path / "server", history=1) as server:  # Only its constants have no history.
         line = Collection(site, server, "press", may_be_off=True)
@@ -99,7 +98,6 @@ def test_the_gap_of_a_crash_is_a_loss_unlike_that_of_a_restart(site, tmp_path):
             assert wait_problem(site.nodes[0], "flow_loss", "may lack samples")["count"] == 1
 
 
-@pytest.mark.long
 def test_a_standby_takes_over_without_a_gap_as_soon_as_it_is_ready(site, tmp_path):
     with Server(tmp_path / "server") as server:
         line = Collection(site, server, "press", standby=True)

@@ -178,7 +178,7 @@ def test_deletes_spare_the_rows_that_the_site_does_not_retain(ends):
         assert exact.returncode == 0 and center.rows_of("ship-5") == before, exact
 
 
-@pytest.mark.long
+@pytest.mark.simulated
 def test_idle_rounds_write_no_mark_and_send_next_to_nothing(make_cluster):
     center = Center(make_cluster(nodes=1), tls=True)
     site = Site(make_cluster(nodes=1), center)
@@ -193,7 +193,7 @@ def test_idle_rounds_write_no_mark_and_send_next_to_nothing(make_cluster):
         assert link.up + link.down - traffic < 500
 
 
-@pytest.mark.long
+@pytest.mark.simulated
 def test_a_round_trip_of_four_seconds_leaves_time_for_tls_and_the_token(ends):
     site = Site(*ends, name="ship-10", database="far")
     site.write(rows(1, table="far") + live(1))

@@ -359,7 +359,7 @@ def test_the_tag_survives_a_restore(center, make_cluster, tmp_path):
         target.store(["restored v=1 1"])
 
 
-@pytest.mark.long
+@pytest.mark.simulated
 @pytest.mark.parametrize("cap", [0, 50_000])
 def test_a_slow_link_is_used_without_a_long_queue(center, cap):
     with (Link(center.node.native, 125_000, 0.3, keep_history=True) as link,
