@@ -1,7 +1,7 @@
 """The stages of check.sh: the gate, which tests each feature once, and the sweeps, which test other configurations.
 
 Within a lane, steps start in the order in which they are listed. Each part of a sweep must end within 20 minutes on
-two cores, including its builds. Only the soak test takes longer.
+two cores, including its builds. Only the soak test and the simulated week take longer.
 """
 import os
 import random
@@ -112,6 +112,15 @@ FUZZING = [ctest(f"search-fuzz-{number}", FUZZERS, f"-L fuzz -I {number},,3",
                  environment=f"{FRESH_SEED} FUZZ_SECONDS=60") for number in (1, 2, 3)]
 KILL_POINTS = [pytest(f"kill-points-{number}", "checked", "tests/integration/start/test_setup_kills.py",
                       environment=f"KILL_POINTS={part}") for number, part in parts(3)]
+
+
+def site_search(name: str, preset: str, first: str, count: int) -> Step:
+    return Step(name, f'{first}; PYTHONPATH=tests MILLRACE_BIN="$PWD/build/{preset}/bin" /usr/bin/python3 '
+                f'-m sitesim.search --seeds "$SEED" {count} --long', (build(preset),), purposes="test")
+
+
+SITE_SEARCH = site_search("search-sites", "checked", FRESH_SEED, 100)
+WEEK = pytest("week", "checked", "tests/sitesim/test_site_week.py -rP", timeout=2 * 3600)
 # These measure time, so they belong to a sweep whose steps share one lane, and therefore run alone.
 FAULTS = {kinds: Step(
     f"faults-{number}", f"tests/faults/run build/checked/bin --kinds {kinds} "
@@ -191,7 +200,8 @@ SWEEPS: dict[str, list[Stage]] = {
     "sanitizers": [
         *(("a fifth of the cluster tests under ASan", [step]) for step in ASAN_CLUSTERS),
         ("the simulators under ASan", [ASAN_SIMULATORS]),
-        ("stress tests and a real cluster under TSan", [STRESS, TSAN_CLUSTERS])],
+        ("stress tests and a real cluster under TSan", [STRESS, TSAN_CLUSTERS]),
+        ("simulated sites under ASan", [site_search("asan-sites", "asan", "SEED=${SEED:-1}", 20)])],
     "search": [
         ("the simulators and property tests", [
             ctest("search-sim", build("checked", "simulators"), "-L search", environment=FRESH_SEED),
@@ -201,7 +211,9 @@ SWEEPS: dict[str, list[Stage]] = {
         ("the cluster tests that have a seed", [
             clusters("search-clusters", "checked", SEEDED_FILES, environment=FRESH_SEED)]),
         *(("init and join, killed at a third of all points", [step]) for step in KILL_POINTS),
-        *((f"sick hosts and links, on these kinds of sites: {kinds}", [step]) for kinds, step in FAULTS.items())],
+        *((f"sick hosts and links, on these kinds of sites: {kinds}", [step]) for kinds, step in FAULTS.items()),
+        ("simulated sites, with long seeds", [SITE_SEARCH]),
+        ("the stage week", [WEEK])],
     "platforms": [
         ("the shipped build, with link-time optimization, and its packages", [SHIPPED, PACKAGE]),
         ("the compilers of Debian 13; clang-tidy on all files", [COMPILERS, lint("clang-tidy-all", "lint", Lane.IDLE)]),
@@ -235,6 +247,9 @@ STAGES: dict[str, Stage] = {
     "stress": ("threads against each other, under TSan", [STRESS]),
     "fuzz": ("each fuzzer for 10 seconds", [ctest("fuzz-fuzz", FUZZERS, "-L fuzz")]),
     "sim": ("the simulators, also under ASan", [QUICK_IN_GATE[1], SIMULATORS, ASAN_SIMULATORS]),
+    "sitesim": ("whole sites in a simulation: its own tests, and short seeds of the search", [
+        clusters("sitesim", "checked", "tests/sitesim", wants=())]),
+    "week": ("a simulated week of a site with devices, alarms, a rollup, retention and backups", [WEEK]),
     "integration": ("the cluster tests without a mark", [
         clusters("integration", "checked", marks=f"{IN_GATE} and not long")]),
     "long": ("the cluster tests that are marked long", [clusters("long", "checked", marks=f"{IN_GATE} and long")]),

@@ -15,9 +15,9 @@ class Hook:
     and a response, which may be a list of chunks, or to None for no response at all. While the receiver is not up, its
     port refuses connections."""
 
-    def __init__(self, context=None, host="127.0.0.1"):
+    def __init__(self, context=None, host="127.0.0.1", poll_s=0.02):
         self.accepted, self.respond, self.context, self.server = [], lambda body: (200, b""), context, None
-        self.tunnels, self.host = [], host
+        self.tunnels, self.host, self.poll_s = [], host, poll_s
         self.port = reserve_ports(1)
         self.url = f"{'https' if context else 'http'}://{host}:{self.port}"
 
@@ -61,7 +61,7 @@ class Hook:
         self.server = http.server.ThreadingHTTPServer((self.host, self.port), Handler)
         if self.context:
             self.server.socket = self.context.wrap_socket(self.server.socket, server_side=True)
-        threading.Thread(target=self.server.serve_forever, args=(0.02,), daemon=True).start()
+        threading.Thread(target=self.server.serve_forever, args=(self.poll_s,), daemon=True).start()
 
     def down(self):
         if self.server:
