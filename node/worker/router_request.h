@@ -46,13 +46,11 @@ struct answer {
     char text[ERR_DETAIL_MAX];
 };
 
-/** Fill in an error, whose text is this thread's err_detail(). */
+/** Replace the whole response with an error, whose text is this thread's err_detail(). */
 static inline void answer_set(struct answer *answer, enum err code, uint64_t leader,
                               uint32_t retry_ms)
 {
-    answer->code = code;
-    answer->leader = leader;
-    answer->retry_ms = retry_ms;
+    *answer = (struct answer){.code = code, .leader = leader, .retry_ms = retry_ms};
     (void)snprintf(answer->text, sizeof answer->text, "%s", err_detail());
 }
 
