@@ -55,16 +55,22 @@ HOOK_ALIAS(fopen64, fopen);
 
 /* ---- Times ---- */
 
-/* A file that has changed during the run has the kernel's time until it is synced. */
+/* A file that has changed during the run has the kernel's time until it is synced. Programs only
+ * compare the time of a change of status with an earlier one, and the journal's hard links must not
+ * change it. */
 HOOK(int, fstatat, int directory, const char *path, struct stat *ret_status, int flags)
 {
     long result = KERNEL(newfstatat, directory, path, ret_status, flags);
 
     (void)self_thread();
-    if (result == 0 && ret_status->st_mtim.tv_nsec != 0 &&
-        ret_status->st_mtim.tv_sec >= simulation->real_start_s &&
-        ret_status->st_mtim.tv_sec <= ret_status->st_ctim.tv_sec)
-        ret_status->st_mtim = (struct timespec){.tv_sec = SIMULATION_EPOCH_S};
+    if (result == 0) {
+        const struct timespec modified = ret_status->st_mtim;
+
+        if (modified.tv_nsec != 0 && modified.tv_sec >= simulation->real_start_s &&
+            modified.tv_sec <= ret_status->st_ctim.tv_sec)
+            ret_status->st_mtim = (struct timespec){.tv_sec = SIMULATION_EPOCH_S};
+        ret_status->st_ctim = modified;
+    }
     return hook_status(result);
 }
 HOOK_ALIAS(fstatat64, fstatat);
