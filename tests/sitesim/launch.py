@@ -20,9 +20,7 @@ ENVIRONMENT = {
     "PYTHONPATH": str(ROOT / "tests"), "PYTHONDONTWRITEBYTECODE": "1", "PYTHONUNBUFFERED": "1",
     "PYTEST_DISABLE_PLUGIN_AUTOLOAD": "1",
     # No machine is busy here, so programs keep their own time limits.
-    "PROGRAM_TIME_SCALE": "1",
-    # The check for leaks stops all threads through ptrace, and ASan reads the real clock to release memory.
-    "ASAN_OPTIONS": "verify_asan_link_order=0:detect_leaks=0:allocator_release_to_os_interval_ms=-1"}
+    "PROGRAM_TIME_SCALE": "1"}
 
 
 @dataclasses.dataclass(frozen=True)

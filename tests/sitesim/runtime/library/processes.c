@@ -86,6 +86,13 @@ HOOK(int, execv, const char *path, char *const arguments[])
     return hook_execve(path, arguments, environ);
 }
 
+/* This library comes before ASan's runtime. The check for leaks would stop all threads through
+ * ptrace, and releasing memory would read the real clock. */
+HOOK(const char *, __asan_default_options, void)
+{
+    return "verify_asan_link_order=0:detect_leaks=0:allocator_release_to_os_interval_ms=-1";
+}
+
 __attribute__((constructor)) static void take_time_to_load(void)
 {
     self_sleep_until(self_after(LOADING_NS));
