@@ -1,4 +1,4 @@
-"""The search's seeds for the gate, a control that must fail, and the rules of its ledger."""
+"""The search's seeds for the gate, a control that must fail, its shrinking, and the rules of its ledger."""
 import math
 
 import pytest
@@ -7,6 +7,7 @@ from harness import SEED
 from sitesim import launch
 from sitesim.search import runner
 from sitesim.search.case import Case
+from sitesim.search.findings import Violation
 from sitesim.search.ledger import Ledger, Operation
 
 GROUPS, SEEDS_IN_GROUP = 10, 5
@@ -34,6 +35,17 @@ def test_disks_that_ignore_syncs_are_found(simulation):
     report = next(filter(runner.Report.failures, reports))
     assert report.failures()[0].check != "no report", runner.explain(report)
     assert f"--seeds {report.case.seed} 1 --ignore-syncs --faults" in runner.explain(report)
+
+
+def test_shrinking_keeps_the_faults_that_a_violation_needs(monkeypatch):
+    wrong, other = Violation("wrong row", ""), Violation("status", "")
+
+    def run_once(case):
+        return runner.Report(case, [wrong if {1, 3} <= set(case.kept_faults) else other], {}, None)
+
+    monkeypatch.setattr(runner, "run_once", run_once)
+    report = runner.shrink(run_once(Case(1, kept_faults=(0, 1, 2, 3, 4))), wrong)
+    assert report.case.kept_faults == (1, 3)
 
 
 def ledger_of(*operations):

@@ -15,6 +15,7 @@ from .ledger import Operation, Rows
 from .site import DATABASE, HTTP_PORT, MQTT_PORT, Node, Site
 
 TABLE = "pump"
+NANOSECONDS = "123456789"  # With whole seconds, a node may move an MQTT message aside, for fear of replacing a row.
 SLACK_S = 1  # For the network, and for the timers' granularity.
 CONNECT_S = 5
 
@@ -36,7 +37,7 @@ def lines_of(operation: Operation) -> str:
     fields = f"v={operation.value}i"
     fields += f",new{operation.value}=1" if operation.has_new_field else ""
     fields += f',padding="{operation.padding}"' if operation.padding else ""
-    return "".join(f"{TABLE},id={operation.series} {fields} {time}000000000\n" for time in operation.times)
+    return "".join(f"{TABLE},id={operation.series} {fields} {time}{NANOSECONDS}\n" for time in operation.times)
 
 
 def tags_of(delete: Operation) -> dict[str, str]:
@@ -210,6 +211,7 @@ class LibraryClient(Client):
     def __init__(self, site: Site, timeout_s: int = 30) -> None:
         super().__init__(site, timeout_s)
         self.connection: Optional[library.Connection] = None
+        self.knows_all_fields = False
 
     def connect(self, node: Node) -> None:
         try:
@@ -222,8 +224,9 @@ class LibraryClient(Client):
             self.connection.close()
 
     def limit_s(self, operation: Operation) -> float:
-        """A new field waits for its type first, and a delete for the name of its policy."""
-        return self.timeout_s * (2 if operation.value is None or operation.has_new_field else 1)
+        """A field that the library has not met waits for its type first, and a delete for the name of its policy."""
+        waits_twice = operation.value is None or operation.has_new_field or not self.knows_all_fields
+        return self.timeout_s * (2 if waits_twice else 1)
 
     def send(self, operation: Operation, node: Node) -> Result:
         assert self.connection
@@ -237,6 +240,7 @@ class LibraryClient(Client):
                     self.connection.flush()
         except library.LibraryError as error:
             return Result(Outcome.FAILED if error.code in self.PASSING_CODES else Outcome.REJECTED, str(error))
+        self.knows_all_fields |= bool(operation.padding)
         return Result(Outcome.ACKNOWLEDGED, "ok")
 
 

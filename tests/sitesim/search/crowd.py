@@ -9,7 +9,7 @@ from .site import Node
 from .world import World
 from .writer import Writer
 
-SIZE, CLI_SIZE = 6, 3
+SIZE, CLI_SIZE = 6, 2
 PREPARE_S = 1
 
 

@@ -16,7 +16,7 @@ from .site import Node
 from .timeline import FREEZING, STOPPING, Episode
 from .world import World
 
-STOP_SECONDS = 120
+STOP_SECONDS = 60
 
 
 class Injector:
@@ -152,7 +152,14 @@ class Injector:
         time.sleep(0.5)  # A node that has only just been started does not handle the signal yet.
         self.check_running(node)
         node.process.terminate()
-        if not comes_true(lambda: node.process.poll() is not None, STOP_SECONDS, 0.1):
+
+        def is_overdue() -> bool:  # Another fault, such as a disk that hangs, may hold the node up.
+            calm_since = now() - STOP_SECONDS
+            return episode.began < calm_since and self.world.timeline.is_alone(episode, calm_since)
+
+        while node.process.poll() is None and not is_overdue():
+            time.sleep(0.1)
+        if node.process.poll() is None:
             self.world.findings.add("exit", f"{node.name} does not stop: " + "\n".join(node.log_lines()[-8:]))
             node.process.kill()
             node.process.wait()

@@ -52,7 +52,13 @@ class Inspection:
         return f"{node.name}: {node.status().get('ready_detail')}" if node else None
 
     def is_expected(self, problem: dict[str, Any]) -> bool:
-        """An uplink that forwards no deletes reports the rows that they have removed before it could send them."""
+        """Two reports outlast their causes, as the manual says.
+
+        A port warns for ten minutes of handshakes that faults have broken off. An uplink that forwards no deletes
+        reports the rows that they have removed before it could send them.
+        """
+        if problem["kind"] == "flow_warning" and problem["part"].startswith("unknown senders"):
+            return "the last: TLS: " in problem["cause"]
         return problem["part"] == "unsent rows" and any(each.value is None for each in self.world.ledger.operations)
 
     def problems(self) -> Complaint:

@@ -7,7 +7,7 @@ from typing import Optional
 from .ledger import Operation, WrongRow
 from .plan import Fault
 from .site import Node
-from .timeline import Episode, Timeline
+from .timeline import FREEZING, Episode, Timeline
 
 DESCRIPTIONS = {
     "repeated-delete": "a delete that the library has sent twice, or has reported as failed, runs later",
@@ -36,8 +36,7 @@ def of_late_effect(operation: Operation) -> Optional[str]:
     if operation.value is None and operation.client in ("library", "cli"):
         may_be_repeated = operation.ended - operation.began >= LIBRARY_SILENCE_S
         return "repeated-delete" if may_be_repeated or not operation.is_acknowledged else None
-    has_waited = not operation.is_acknowledged and operation.ended - operation.began >= WRITE_SECONDS
-    return of_overdue(operation) if has_waited else None
+    return None if operation.is_reported else of_overdue(operation)
 
 
 def of_wrong_row(row: WrongRow) -> Optional[str]:
@@ -50,13 +49,14 @@ def of_growing_wait(fault: Fault, commit_s: float) -> Optional[str]:
 
 
 def of_low_goodput(queued_s: float) -> Optional[str]:
-    return "endless-burst" if queued_s > WRITE_SECONDS else None
+    """A queue that takes over half the time of a write is enough."""
+    return "endless-burst" if queued_s > WRITE_SECONDS / 2 else None
 
 
 def of_slow_site(episode: Episode, timeline: Timeline, still_leads: bool) -> Optional[str]:
     """A node that has missed a peer, or was slow, is on probation."""
-    earlier = [each.fault for each in timeline.episodes if each.began < episode.began]
-    had_trouble = any(fault.reach not in ("", "clients") or fault.kind in ("stalls", "burst") for fault in earlier)
+    others = [each.fault for each in timeline.episodes if each is not episode]
+    had_trouble = any(fault.reach not in ("", "clients") or fault.kind in (*FREEZING, "burst") for fault in others)
     return "probation" if still_leads and had_trouble else None
 
 

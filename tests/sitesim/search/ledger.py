@@ -28,6 +28,7 @@ class Operation:
     ended: float = math.inf
     result: str = "in flight"
     is_acknowledged: bool = False
+    is_reported: bool = True  # The site or the library has given it a result.
     effective_until: float = math.inf  # It takes effect by then, or never.
     waited_on_meta_leader: bool = False  # Its node led the meta group when it had waited for too long.
 

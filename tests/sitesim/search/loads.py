@@ -6,12 +6,11 @@ import time
 from . import known_faults, library, operations
 from .clients import HttpClient, lines_of
 from .ledger import Operation
+from .plan import CALM_S
 from .running import nanoseconds, now, sleep_until, threads
 from .timeline import Episode
 from .world import World
 from .writer import padding
-
-CALM_S = 10  # A site serves as usual within this time after a fault.
 
 
 class SteadyWriter:

@@ -20,7 +20,7 @@ def begin(world: World, series: str, times: range, is_delete: bool = False, has_
 
 def effective_until(world: World, operation: Operation, outcome: Outcome, node: Node, limit_s: float) -> float:
     """The last moment at which the manual lets an operation take effect."""
-    if outcome not in (Outcome.BROKEN, Outcome.TIMED_OUT):
+    if operation.is_reported:
         return operation.ended
     if operation.value is None or world.timeline.may_have_read_late(node, operation.began):
         return math.inf
@@ -30,6 +30,15 @@ def effective_until(world: World, operation: Operation, outcome: Outcome, node: 
 def is_excused(world: World, node: Node, sent: float) -> bool:
     """Whether the node may have been unable to respond to a request."""
     return world.timeline.has_stopped(node, sent) or world.timeline.may_have_read_late(node, sent)
+
+
+def check_overdue(world: World, operation: Operation, node: Node, sent: float) -> None:
+    """The manual lets a request to a sick node wait. The ledger still holds its rows to their time."""
+    known_fault = known_faults.of_overdue(operation)
+    has_own_timer = operation.client in ("library", "cli")
+    may_wait = is_excused(world, node, sent) or (world.timeline.was_sick(node, sent) and not known_fault)
+    if has_own_timer or not may_wait:
+        world.findings.add("overdue request", str(operation), known_fault)
 
 
 def perform(world: World, client: Client, node: Node, operation: Operation) -> None:
@@ -43,15 +52,15 @@ def perform(world: World, client: Client, node: Node, operation: Operation) -> N
     outcome, operation.result = client.send(operation, node)
     operation.ended = now()
     operation.is_acknowledged = outcome is Outcome.ACKNOWLEDGED
+    operation.is_reported = outcome not in (Outcome.BROKEN, Outcome.TIMED_OUT)
     operation.effective_until = effective_until(world, operation, outcome, node, limit_s)
 
     if outcome is Outcome.REJECTED:
         world.findings.add("rejected request", str(operation))
     if outcome is Outcome.TIMED_OUT:
         operation.waited_on_meta_leader = operation.has_new_field and node.is_meta_leader()
-    has_own_timer = client.name in ("library", "cli")
-    if operation.ended - sent >= limit_s + SLACK_S and (has_own_timer or not is_excused(world, node, sent)):
-        world.findings.add("overdue request", f"over {limit_s} s: {operation}", known_faults.of_overdue(operation))
+    if operation.ended - sent >= limit_s + SLACK_S:
+        check_overdue(world, operation, node, sent)
 
 
 def declare_fields(world: World) -> None:

@@ -10,12 +10,13 @@ from typing import NamedTuple
 SHORT_SECONDS = 20
 LONG_SECONDS = 150
 
+WRITERS = 3
 CLIENTS = ("http", "mqtt", "library", "cli")
 TIMEOUTS_S = (3, 30)  # Of the library and the CLI: one that most faults exceed, and the default.
 
 # The nodes that a fault hits. They are looked up when it begins.
-ONE_NODE = ("leader", "follower")
-ANY_NODES = ("leader", "leader", "follower", "follower", "followers", "all")
+ONE_NODE = ("leader", "leader", "follower")
+ANY_NODES = ("leader", "follower", "followers", "all")
 
 # The links of those nodes that a fault of the network hits.
 REACHES = ("one peer", "peers", "peers", "clients", "all")
@@ -26,7 +27,10 @@ REQUESTS = ("http write", "http new field", "http new field", "http delete", "mq
 
 # Some end before a timeout, some between two timeouts, and some last until the site must have adapted.
 DURATIONS = (0.5, 3, 7, 16, 16)
-LONG_DURATIONS = (*DURATIONS, 35, 80)
+LONG_DURATIONS = (*DURATIONS, 3, 7, 35, 80)
+LASTING_DURATIONS = (3, 16, 16, 16)  # For faults that only slow a node down, which matters once they last.
+
+CALM_S = 10  # A site serves as usual within this time after a fault has begun or ended.
 
 
 class Kind(NamedTuple):
@@ -43,24 +47,29 @@ KINDS = {
     "kill": Kind(ANY_NODES),
     "restart": Kind(),
     "power cut": Kind((*ANY_NODES, "all"), (1, 2, 3, 4, 6, 9, 14), "writes from now"),
-    "pause": Kind(),
-    "stalls": Kind(amounts=(0.19, 1.5), unit="s each"),
+    "pause": Kind(("leader", "follower", "follower")),
+    "stalls": Kind(amounts=(0.19, 1.5), unit="s each", durations=LASTING_DURATIONS),
     "slow disk": Kind(ANY_NODES, (0.02, 0.2, 3, 100, 100), "s for a sync"),
     "full disk": Kind(ANY_NODES),
     "failing syncs": Kind(),
     "wrong clock": Kind(amounts=(-86400, -2, 2, 86400), unit="s"),
-    "cut": Kind(reaches=("one peer", *REACHES)),
+    "cut": Kind(reaches=("one peer", "one peer", *REACHES)),
     "loose cable": Kind(amounts=(5, 15, 40), unit="packets at most between outages", reaches=REACHES),
-    "loss": Kind(amounts=(2, 15), unit="%", reaches=REACHES),
-    "thin link": Kind(amounts=(16_000,), unit="bytes/s", reaches=REACHES),
-    "slow link": Kind(amounts=(0.1, 0.3), unit="s one way", reaches=REACHES),
+    "loss": Kind(amounts=(2, 15), unit="%", reaches=REACHES, durations=LASTING_DURATIONS),
+    "thin link": Kind(amounts=(16_000,), unit="bytes/s", reaches=REACHES, durations=LASTING_DURATIONS),
+    "slow link": Kind(amounts=(0.1, 0.3), unit="s one way", reaches=REACHES, durations=LASTING_DURATIONS),
     "lost large packets": Kind(amounts=(1000,), unit="bytes pass", reaches=REACHES),
-    "steady writer": Kind(amounts=(0.001, 0.03, 0.2, 0.5), unit="s one way", durations=(7,), rates=(10, 25)),
-    "burst": Kind(amounts=(0, 16_000, 32_000), unit="bytes/s to the peers", durations=(28,), rates=(5, 40)),
+    "steady writer": Kind(("leader",), (0.001, 0.03, 0.3, 0.5), "s one way", durations=(7,), rates=(10, 25)),
+    "burst": Kind(("leader", "follower"), (0, 16_000, 32_000), "bytes/s to the peers", durations=(28,),
+                  rates=(5, 40)),
 }
 
-# Each seed has one of these, since most promises are about them.
-COMMON_KINDS = ("power cut", "pause", "cut", "slow disk")
+# A seed has the first kind of one of these families, one of its others, and a few kinds of any family.
+FAMILIES = (("power cut", "kill", "restart", "slow disk"),
+            ("pause", "stalls", "cut", "wrong clock"),
+            ("slow disk", "full disk", "failing syncs", "power cut"),
+            ("cut", "slow link", "thin link", "loss", "stalls"),
+            ("loose cable", "cut", "lost large packets", "pause"))
 
 
 @dataclasses.dataclass(frozen=True)
@@ -116,7 +125,7 @@ class Plan:
 
 
 def draw_layout(rng: random.Random) -> Layout:
-    shape = rng.choice(["three"] * 5 + ["five", "arbiter", "arbiter", "gateway", "center"])
+    shape = rng.choice(["three"] * 10 + ["arbiter"] * 3 + ["five", "gateway", "center"])
     return Layout(data_nodes={"five": 5, "arbiter": 2}.get(shape, 3), has_arbiter=shape == "arbiter",
                   has_gateway=shape in ("gateway", "center"), has_center=shape == "center",
                   shards=rng.choice([1, 1, 2, 4]), workers=rng.choice([1, 1, 2]),
@@ -126,7 +135,7 @@ def draw_layout(rng: random.Random) -> Layout:
 
 def draw_habits(rng: random.Random) -> Habits:
     client = rng.choice(("http", *CLIENTS))
-    return Habits(client, pause_s=4 if client == "cli" else rng.choice([0.5, 1]),
+    return Habits(client, pause_s=6 if client == "cli" else rng.choice([0.7, 1.5]),
                   delete_share=0 if client == "mqtt" else rng.choice([0, 0.1, 0.4]),
                   new_field_share=rng.choice([0, 0.2, 0.6]), timeout_s=rng.choice(TIMEOUTS_S))
 
@@ -141,23 +150,25 @@ def draw_fault(rng: random.Random, name: str, at: float, is_long: bool, during: 
 
 def draw_faults(rng: random.Random, is_long: bool) -> tuple[Fault, ...]:
     """Each seed has only a few kinds. They then meet each other far more often than in an even mix of all."""
-    names = rng.sample(list(KINDS), rng.randint(2, 4)) + [rng.choice(COMMON_KINDS)]
+    first, *others = rng.choice(FAMILIES)
+    names = [first, first, rng.choice(others), *rng.sample(list(KINDS), rng.randint(1, 3))]
     during = rng.choice(REQUESTS) if rng.random() < (0.7 if is_long else 0.4) else ""
-    overlap_share = rng.choice([0, 0.3, 0.6])
+    overlap_share = rng.choice([0, 0, 0.3, 0.6])
     faults: list[Fault] = []
     at = rng.uniform(1, 3)
     while at < (LONG_SECONDS if is_long else SHORT_SECONDS):
-        faults.append(draw_fault(rng, rng.choice(names), at, is_long, during))
-        if faults[-1].rate and not is_long:  # A load takes as much CPU time as all the rest.
-            names.remove(faults[-1].kind)
+        fault = draw_fault(rng, rng.choice(names), at, is_long, during)
+        calm_s = CALM_S if fault.rate else 0  # A load checks its progress only if it is alone.
+        if fault.rate:
+            names.remove(fault.kind)  # It takes as much CPU time as all the rest.
+        faults.append(dataclasses.replace(fault, at=at + calm_s) if faults else fault)
         if rng.random() < overlap_share:
-            at += rng.uniform(0, faults[-1].seconds)
+            at = faults[-1].at + rng.uniform(0, fault.seconds)
         else:
-            at += faults[-1].seconds + rng.uniform(0.1, 4)
+            at = faults[-1].at + fault.seconds + calm_s + rng.uniform(0.1, 4)
     return tuple(faults)
 
 
 def draw(seed: int, is_long: bool) -> Plan:
     rng = random.Random(seed)
-    writers = 4 if is_long else 3
-    return Plan(draw_layout(rng), tuple(draw_habits(rng) for _ in range(writers)), draw_faults(rng, is_long))
+    return Plan(draw_layout(rng), tuple(draw_habits(rng) for _ in range(WRITERS)), draw_faults(rng, is_long))

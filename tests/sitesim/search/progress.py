@@ -4,7 +4,7 @@ from typing import Optional
 
 from . import known_faults, operations
 from .clients import HttpClient, Outcome, lines_of
-from .loads import CALM_S
+from .plan import CALM_S
 from .running import now, sleep_until
 from .site import Node
 from .timeline import Episode
@@ -66,7 +66,7 @@ def watch(world: World, episode: Episode) -> None:
         time.sleep(1)
     if episode.ended <= now():
         return
-    suspects = episode.victims + (episode.peers if episode.fault.reach == "one peer" else [])
+    suspects = episode.suspects()
     began = now()
     with HttpClient(world.site) as client:
         node = slow_node(world, client, suspects)

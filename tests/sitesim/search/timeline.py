@@ -20,6 +20,10 @@ class Episode:
     began: float
     ended: float = math.inf
 
+    def suspects(self) -> list[Node]:
+        """The nodes that count as sick. A fault of one link makes both its ends so."""
+        return self.victims + (self.peers if self.fault.reach == "one peer" else [])
+
 
 class Timeline:
     def __init__(self) -> None:
@@ -43,6 +47,9 @@ class Timeline:
 
     def has_stopped(self, node: Node, moment: float) -> bool:
         return any(node in each.victims and each.fault.kind in STOPPING for each in self.since(moment))
+
+    def was_sick(self, node: Node, moment: float) -> bool:
+        return any(node in each.suspects() for each in self.since(moment))
 
     def may_have_read_late(self, node: Node, moment: float) -> bool:
         """Whether a request that a client has sent then may have waited before the node read it."""

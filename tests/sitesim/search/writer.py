@@ -1,5 +1,6 @@
 """A program that owns one series. It writes, overwrites and deletes rows, and reads them back."""
 import base64
+import contextlib
 import math
 import random
 import threading
@@ -37,7 +38,10 @@ class Writer:
 
     def prepare(self, node: Node) -> None:
         """Connect, and store rows that a delete can remove."""
-        self.perform(node, operations.begin(self.world, self.series, self.new_times()))
+        if not self.written:
+            self.perform(node, operations.begin(self.world, self.series, self.new_times()))
+        with contextlib.suppress(OSError):
+            self.client.connect(node)
 
     def step(self) -> None:
         node = self.rng.choice(self.world.site.data_nodes)
@@ -58,7 +62,7 @@ class Writer:
             self.correct(operation, node)
 
     def new_times(self) -> range:
-        if self.habits.client == "mqtt":  # A message would be moved aside, instead of replacing a row.
+        if self.habits.client == "mqtt":  # A device sends new readings.
             first = max(self.world.ledger.series[self.series], default=self.first_time) + 1
         else:
             first = self.first_time + self.rng.randrange(TIMES)
