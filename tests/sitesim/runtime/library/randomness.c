@@ -54,15 +54,3 @@ __attribute__((constructor)) static void replace_openssl_generator(void)
     (void)self_thread();
     CHECK(RAND_set_rand_method(&method) == 1);
 }
-
-/* ---- The stack protector ---- */
-
-/* The kernel draws each program's canary, and copies of it stay on the stack. A program that sends
- * or writes uninitialized bytes would thus not replay. Only the dynamic loader is on the stack now,
- * and it checks no canary. */
-__attribute__((constructor, no_stack_protector)) static void fix_canary(void)
-{
-    const uint64_t canary = UINT64_C(0x5f3c9a71e4d2b800);
-
-    __asm__ volatile("movq %0, %%fs:0x28" : : "r"(canary));
-}
