@@ -15,7 +15,7 @@ from harness.tls import Pki
 
 from .test_access import SecuredSite
 
-pytestmark = pytest.mark.default_election_timeout
+pytestmark = pytest.mark.simulated
 
 ROW = "pump v=1i"
 

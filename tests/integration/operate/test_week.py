@@ -10,7 +10,7 @@ from harness import BIN, mqtt, must, releases, wait_until
 from harness.managed import ManagedSite, strict_context, wait_serving
 from harness.modbus import Gateway
 from harness.opcua import Server
-from harness.problems import listed, wait_problem
+from harness.problems import listed, wait_healthy, wait_problem
 from harness.programs import run, wait_success
 from harness.switched import Switched, exporter, meter
 from harness.webhooks import Hook, put
@@ -21,7 +21,6 @@ TRIAL = """CREATE DATABASE trial;
 CREATE CONTINUOUS QUERY means ON trial RESAMPLE EVERY 1h BEGIN
     SELECT mean(v) INTO means FROM probe GROUP BY time(1s)
 END"""
-ELECTION = ("no_leader", "writes_stopped")  # A busy machine can have one at any time.
 
 
 def is_of_absent_machine(problem):
@@ -78,7 +77,7 @@ class Plant:
         while not is_over.wait(0.5):
             is_excused = self.is_in_maintenance
             for problem in listed(self.node())[1] or []:
-                if problem["severity"] != "warning" and problem["kind"] not in ELECTION and not (
+                if problem["severity"] != "warning" and not (
                         (is_excused or self.is_in_maintenance) and is_of_absent_machine(problem)):
                     self.failures.append(problem)
 
@@ -179,6 +178,7 @@ class Plant:
 
 
 @pytest.mark.long
+@pytest.mark.simulated
 def test_a_week_raises_no_alarm_and_then_each_real_fault_does(tmp_path):
     with contextlib.ExitStack() as stack:
         plant, is_over = Plant(stack, tmp_path), threading.Event()
@@ -191,9 +191,8 @@ def test_a_week_raises_no_alarm_and_then_each_real_fault_does(tmp_path):
                 is_over.set()
             watcher.result()
         assert not plant.failures and not plant.hook.messages()
-        # In a real week, a warning that lasts would notify too. Only a busy machine has this one.
-        wait_until(lambda: all("longer than its interval" in each["cause"] for each in listed(plant.node())[1]),
-                   lambda: listed(plant.node()), pause_max=1)
+        # In a real week, a warning that lasts would notify too.
+        wait_healthy(plant.node())
 
         plant.press.kill()
         plant.press.start(open=0)

@@ -74,6 +74,7 @@ def open_site(tmp_path_factory):
         yield Client(cluster.start().nodes[0])
 
 
+@pytest.mark.simulated
 def test_an_alarm_outlasts_its_sensor_and_its_evaluator(tmp_path):
     with Hook() as hook, ManagedSite(tmp_path, shards=1) as site:
         first = site.found()
@@ -185,6 +186,7 @@ def test_a_restored_site_reports_only_what_nobody_has(tmp_path):
             assert node.stop() == 0
 
 
+@pytest.mark.simulated
 def test_an_alarm_outlasts_its_database_and_ends_when_it_is_dropped(tmp_path):
     settings = "alertmanager: {{urls: [{}], resend: 1s}}\n"
     with Hook() as hook, Receiver() as manager, Cluster(tmp_path, nodes=1, shards=1, workers=1,

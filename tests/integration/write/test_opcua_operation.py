@@ -59,6 +59,7 @@ def test_the_status_names_an_unreachable_server_and_then_its_gap(site, tmp_path)
             assert "state=error" not in gateway.said()
 
 
+@pytest.mark.simulated
 def test_a_planned_restart_that_outlasts_the_history_is_a_loss(site, tmp_path):
     with Server(tmp_path / "server", history=1, ring=4) as server:
         line = Collection(site, server, "overrun")  # Tick is its only variable with a history.
@@ -213,7 +214,7 @@ def test_a_server_that_never_responds_does_not_hold_up_a_stop(site, tmp_path):
             stack.enter_context(silent.accept()[0])
 
 
-@pytest.mark.long
+@pytest.mark.simulated
 def test_a_frozen_server_stays_a_problem_while_its_lease_rotates(make_cluster, tmp_path):
     site = make_cluster(nodes=1, shards=1, workers=1).start()
     with Server(tmp_path / "server") as server, Link(server.port) as link:
