@@ -54,6 +54,7 @@ def wait_backup_problems(node, expected):
     wait_until(lambda: backup_problems(node) == expected, lambda: listed(node), pause_max=0.5)
 
 
+@pytest.mark.simulated
 def test_a_managed_site_is_backed_up_by_one_command_and_restored(tmp_path):
     to = tmp_path / "backups"
     with ManagedSite(tmp_path / "site", name="plant-7") as site:

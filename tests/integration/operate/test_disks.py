@@ -53,6 +53,7 @@ def order(cluster, *arguments):
     assert result.returncode == 0, result.stderr
 
 
+@pytest.mark.simulated
 @pytest.mark.parametrize("sync_ms", [HANGS, 600])
 def test_leadership_leaves_a_disk_that_hangs_or_is_slow(troubled, sync_ms):
     cluster, disks, victim, other = troubled()
@@ -67,6 +68,7 @@ def test_leadership_leaves_a_disk_that_hangs_or_is_slow(troubled, sync_ms):
     cluster.wait_equal()
 
 
+@pytest.mark.simulated
 def test_a_node_whose_disk_hangs_still_responds_when_the_nodes_change(troubled):
     cluster, disks, victim, other = troubled()
     disks.set(victim, sync_ms=HANGS)
@@ -81,6 +83,7 @@ def test_a_node_whose_disk_hangs_still_responds_when_the_nodes_change(troubled):
     assert count_rows(cluster, node=victim) == 200
 
 
+@pytest.mark.simulated
 def test_a_node_that_alone_is_full_knows_who_leads_and_refuses_rows(troubled):
     cluster, disks, victim, other = troubled()
     disks.set(victim, full=True)
@@ -138,6 +141,7 @@ def test_a_full_site_reads_elects_and_frees_space(make_disk, make_cluster):
     cluster.wait_equal()
 
 
+@pytest.mark.simulated
 def test_a_node_whose_seals_fail_follows_holds_little_and_recovers(troubled):
     cluster, disks, victim, other = troubled(
         "storage: {head_bytes_max: 8MiB}\nlimits: {inflight_bytes: 32MiB}\n")

@@ -28,6 +28,7 @@ def kinds(problems):
     return {each["kind"] for each in problems}
 
 
+@pytest.mark.simulated
 def test_a_follower_whose_requests_are_dropped_is_not_ready(wired):
     cluster, links = wired
     leaders = cluster.wait_leader().number, cluster.nodes[0].status()["meta_leader"]
@@ -43,6 +44,7 @@ def test_a_follower_whose_requests_are_dropped_is_not_ready(wired):
     cluster.wait_ready()
 
 
+@pytest.mark.simulated
 def test_a_cut_link_is_named_on_every_node(wired):
     cluster, links = wired
     first, second, _ = cluster.nodes
@@ -70,6 +72,7 @@ def test_a_full_table_of_descriptors_is_named_on_another_node(make_cluster):
     wait_healthy(first)
 
 
+@pytest.mark.simulated
 @pytest.mark.extra
 def test_writes_that_wait_for_hung_disks_are_a_critical_problem(make_cluster):
     cluster = make_cluster(shards=1, workers=1)

@@ -172,7 +172,7 @@ def test_a_center_that_is_reinstalled_or_rolled_back_is_refilled(make_cluster, t
         site.wait_equal()
 
 
-@pytest.mark.long
+@pytest.mark.simulated
 def test_a_database_is_dropped_and_recreated_at_either_end(make_cluster):
     center = Center(small(make_cluster))
     site = Site(small(make_cluster), center)
