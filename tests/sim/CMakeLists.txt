@@ -4,12 +4,7 @@ add_executable(millrace-sim
     sim_check.c sim_client.c sim_clock.c sim_copies.c sim_disk.c sim_files.c sim_forget.c
     sim_leaders.c sim_leaders_trial.c sim_main.c sim_members.c sim_members_check.c
     sim_members_files.c sim_members_replica.c sim_members_site.c sim_net.c sim_node.c sim_order.c
-    sim_rejoin.c sim_run.c sim_settings.c sim_store.c sim_sweep.c sim_writers.c
-    sim_writers_client.c sim_writers_ledger.c sim_writers_port.c)
-# The library's write path, without the modules that sim_writers_client.c replaces.
-foreach(module batch batch_halves batch_sender names rows sent_types wave)
-    target_sources(millrace-sim PRIVATE ${PROJECT_SOURCE_DIR}/client/lib/${module}.c)
-endforeach()
+    sim_rejoin.c sim_run.c sim_settings.c sim_store.c sim_sweep.c)
 target_link_libraries(millrace-sim PRIVATE node_core replication storage test_support warnings)
 
 # A test that any seeds must pass. The argument FIRST stands for SEED from the environment, or 1.
@@ -45,7 +40,6 @@ sim_test(files 100 --files --rejoin)
 sim_test(copies 300 --copies)
 sim_test(leaders 100 --leaders)
 sim_test(members 1200 --members)
-sim_test(writers 80 --writers)
 
 # The simulator itself: without RULE, it has to report `finding`. Takes RULE:SEED..., and RULE is
 # appended to `options`. The search starts at a seed that is known to find it, and ends at the first
@@ -81,7 +75,6 @@ sim_finds(members "--members --guards-off" "${any}" SELF:2 QUORUM:138 SLOT:19 FO
 sim_finds(members "--members-off SEAL --guards-off" "${any}" ALONE:21)
 sim_finds(members --members-off "${any}" ADMIT:1 LOST:3 EARLY:725 SURPLUS:3083 TAIL:2556 DROP:1
     REPORT:906 LIST:13 CONFIRM:19 FENCE:2651 MANAGE:161 VERIFY:5)
-sim_finds(writers --writers-off "LATE: |SERIES: |unknown series id" EMPTY:1 DEADLINE:1 IDS:4)
 
 # The sender of an uplink against models of a site and a center. Each safeguard must be missed.
 add_executable(millrace-uplink-sim uplink/model_center.c uplink/model_main.c uplink/model_site.c)

@@ -11,7 +11,6 @@
  *     sim_members.c  sites whose nodes change
  *     sim_settings.c nodes that are started with other settings than the site has
  *     sim_client.c   clients of the product's store, which repeat a batch until it is answered
- *     sim_writers.c  clients with the product's library, whose writes fail or meet a new site
  *     sim_order.c    deletes, cutoffs and compactions in the product's store
  *     sim_sweep.c    series without rows in it
  *     sim_forget.c   its catalog forgets those
@@ -79,8 +78,6 @@ struct sim_options {
     uint32_t charter_off; /* A rule of sim_settings.c; 0: none. */
     bool members;         /* Nodes are added and removed. */
     uint32_t members_off; /* A rule of sim_members.h; 0: none. */
-    bool writers;         /* With `store`: the clients are those of sim_writers.h. */
-    uint32_t writers_off; /* A rule of that header; 0: none. */
     bool verbose;
 };
 
@@ -292,7 +289,6 @@ struct sim {
     uint64_t leaderless_ms[SIM_GROUPS_MAX]; /* When its leader died in the calm; 0: it did not. */
     struct sim_copies *copies;              /* NULL: there are none. */
     struct sim_members *members;            /* NULL without --members. */
-    struct sim_writers *writers;            /* NULL without --writers. */
     struct sim_counters *counters;
     char finding[SIM_FINDING_MAX]; /* The first one; "": none. */
 };

@@ -7,7 +7,6 @@
 #include "tests/sim/sim.h"
 #include "tests/sim/sim_copies.h"
 #include "tests/sim/sim_members.h"
-#include "tests/sim/sim_writers.h"
 
 static void show(const struct sim_replica *replica)
 {
@@ -298,9 +297,7 @@ void sim_check_end(struct sim *sim)
         for (uint32_t i = 0; i < sim->node_count && sim->finding[0] == '\0'; i++)
             check_replica(sim, &sim->nodes[i].replicas[k], &leader, leading);
     }
-    if (sim->options.writers && sim->finding[0] == '\0')
-        sim_writers_check_end(sim);
-    else if (sim->options.store && sim->finding[0] == '\0')
+    if (sim->options.store && sim->finding[0] == '\0')
         sim_client_check_end(sim);
 }
 

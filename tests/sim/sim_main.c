@@ -23,7 +23,6 @@
 #include "tests/sim/sim_leaders.h"
 #include "tests/sim/sim_members.h"
 #include "tests/sim/sim_settings.h"
-#include "tests/sim/sim_writers.h"
 
 enum { JOBS_MAX = 64, KINDS_MAX = 32, SHOWN_MAX = 3 };
 
@@ -107,9 +106,6 @@ static void usage(FILE *out)
              "  --members-off   and without this rule of tests/sim/sim_members.h\n"
              "  --settings      as --store, with nodes that are started with wrong settings\n"
              "  --charter-off   and without NODES, SHARDS, PRODUCERS, START, LEARN or PEERS\n"
-             "  --writers       the product's library writes, with late requests, to a site\n"
-             "                  that loses its state; not with --rejoin, --disks or --settings\n"
-             "  --writers-off   and without this rule of tests/sim/sim_writers.h\n"
              "  --clock-off     leave this rule of tests/sim/sim_clock.h out\n"
              "  --guards-off    leave guards of replication/raft/guards.h out:\n               ");
     for (int i = 0; i < GUARD_COUNT; i++)
@@ -166,8 +162,6 @@ static const struct option longs[] = {{"seeds", required_argument, NULL, 's'},
                                       {"members-off", required_argument, NULL, 'M'},
                                       {"settings", no_argument, NULL, 'T'},
                                       {"charter-off", required_argument, NULL, 'T'},
-                                      {"writers", no_argument, NULL, 'w'},
-                                      {"writers-off", required_argument, NULL, 'w'},
                                       {"clock-off", required_argument, NULL, 'k'},
                                       {"guards-off", required_argument, NULL, 'g'},
                                       {"stop", no_argument, NULL, '1'},
@@ -229,9 +223,6 @@ static bool take_fault(int option)
     case 'T':
         good = sim_settings_take(&options, optarg);
         break;
-    case 'w':
-        good = sim_writers_choose(&options, optarg);
-        break;
     case 'k':
         good = sim_clock_switch_off(optarg);
         break;
@@ -272,8 +263,7 @@ static bool parse(int argc, char **argv)
         }
     }
     return good && optind == argc &&
-           !(options.members && (options.store || options.rejoin || options.disks)) &&
-           !(options.writers && (options.rejoin || options.settings || options.disks));
+           !(options.members && (options.store || options.rejoin || options.disks));
 }
 
 /* ---- Running ------------------------------------------------------------------------------- */

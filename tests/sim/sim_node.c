@@ -13,7 +13,6 @@
 #include "tests/sim/sim_leaders.h"
 #include "tests/sim/sim_members.h"
 #include "tests/sim/sim_settings.h"
-#include "tests/sim/sim_writers.h"
 
 /* ---- What a group asks for ----------------------------------------------------------------- */
 
@@ -89,7 +88,6 @@ static void io_leader(void *ctx, struct group *group, bool leading)
         sim_check_leader(replica);
     } else if (replica->node->sim->options.store) {
         sim_client_lost(replica);
-        sim_writers_step_down(replica);
     }
 }
 
@@ -117,8 +115,7 @@ static void io_load(void *ctx, struct group *group, uint64_t index, uint64_t ter
 static void io_read_done(void *ctx, struct group *group, uint64_t token, bool ok)
 {
     (void)group;
-    if (!sim_writers_read_done(ctx, token, ok))
-        sim_check_read(ctx, token, ok);
+    sim_check_read(ctx, token, ok);
 }
 
 static void io_fatal(void *ctx, struct group *group, const char *what)
@@ -302,7 +299,6 @@ static void free_records(struct log_record **records, size_t count)
 
 static void drop_memory(struct sim_node *node)
 {
-    sim_writers_stopped(node);
     for (uint32_t i = 0; i < node->sim->group_count; i++) {
         struct sim_replica *replica = &node->replicas[i];
 

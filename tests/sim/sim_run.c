@@ -11,7 +11,6 @@
 #include "tests/sim/sim_leaders.h"
 #include "tests/sim/sim_members.h"
 #include "tests/sim/sim_settings.h"
-#include "tests/sim/sim_writers.h"
 
 enum {
     START_MS = 1000, /* On the clock. 0 often means "never". */
@@ -218,9 +217,7 @@ static void turn(struct sim *sim)
     sim_leaders_turn(sim);
     for (uint32_t i = 0; i < sim->node_count && sim->finding[0] == '\0'; i++)
         sim_run_node(&sim->nodes[i]);
-    if (sim->options.writers && sim->finding[0] == '\0')
-        sim_writers_turn(sim);
-    else if (sim->options.store && sim->finding[0] == '\0')
+    if (sim->options.store && sim->finding[0] == '\0')
         sim_client_turn(sim);
 }
 
@@ -237,9 +234,7 @@ static void begin(struct sim *sim)
     sim_copies_begin(sim);
     sim_clock_begin(sim);
     sim_leaders_begin(sim);
-    if (sim->options.writers)
-        sim_writers_begin(sim);
-    else if (sim->options.store)
+    if (sim->options.store)
         sim_client_begin(sim);
     for (uint32_t i = 0; i < sim->node_count; i++) {
         sim->nodes[i].sim = sim;
@@ -306,7 +301,6 @@ void sim_run(uint64_t seed, const struct sim_options *options, struct sim_counte
     sim_net_end(sim);
     sim_copies_fini(sim);
     sim_client_fini(sim);
-    sim_writers_fini(sim);
     sim_check_fini(sim);
     (void)snprintf(finding, SIM_FINDING_MAX, "%s", sim->finding);
     free(sim);

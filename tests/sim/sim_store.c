@@ -9,7 +9,6 @@
 #include "storage/store_sweep.h"
 #include "tests/sim/sim.h"
 #include "tests/sim/sim_files.h"
-#include "tests/sim/sim_writers.h"
 
 /* Small, so that a run seals many times. */
 enum {
@@ -114,7 +113,6 @@ static enum err apply_real(struct sim_replica *replica, uint64_t index, struct b
         sim_sweep_check(replica);
     look(replica);
     sim_client_applied(replica, index, outcome);
-    sim_writers_applied(replica, index, outcome);
     return ERR_OK;
 }
 
@@ -130,9 +128,7 @@ static void end_job(struct sim_replica *replica, bool failed)
 /* As the leader's node does. */
 static void propose_seal(struct sim_replica *replica)
 {
-    struct buf *entry = replica->node->sim->options.writers
-                            ? sim_writers_seal_entry(replica, slice_from_text(""))
-                            : sim_order_entry(replica);
+    struct buf *entry = sim_order_entry(replica);
     uint64_t index;
 
     if (group_propose(replica->group, &entry, 1, &index) == ERR_OK)
