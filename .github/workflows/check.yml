@@ -33,6 +33,9 @@ jobs:
     steps:
       - run: apt-get update && apt-get install -y --no-install-recommends bzip2 ca-certificates git
       - uses: mamba-org/setup-micromamba@v2 # For pyarrow and Kubernetes.
+      - uses: actions/setup-node@v4 # For other projects' clients and servers.
+        with:
+          node-version: 26
       - uses: actions/checkout@v4
         with:
           fetch-depth: 0 # The upgrade tests build the previous release.

@@ -6,7 +6,7 @@ from typing import Any
 from harness import output_of
 from .tools import node_modules
 
-NPM_PACKAGES = ("influx@5.12.0", "@influxdata/influxdb-client@1.35.0", "@influxdata/influxdb3-client@2.3.0",
+NPM_PACKAGES = ("influx@5.13.4", "@influxdata/influxdb-client@1.35.0", "@influxdata/influxdb3-client@2.3.0",
                 "@questdb/nodejs-client@4.2.0")
 
 Row = dict[str, Any]  # "time" is in milliseconds.

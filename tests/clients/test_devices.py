@@ -11,6 +11,7 @@ from typing import NamedTuple
 import pytest
 
 from harness import ROOT, TIMEOUT, cannot_run, must, output_of
+from harness.nodejs import require_nodejs
 from harness.tls import Pki, settings
 from .tools import HOST, node_modules, require
 
@@ -58,13 +59,14 @@ def mqtt_js(case: Case, module: pathlib.Path) -> None:
 
 
 def debian_mqtt_js(case: Case) -> None:
+    require_nodejs()
     if not (module := pathlib.Path("/usr/share/nodejs/mqtt")).exists():
         cannot_run("node-mqtt is missing: run tests/support/install_deps.sh devices")
     mqtt_js(case, module)
 
 
 def npm_mqtt_js(case: Case) -> None:
-    mqtt_js(case, node_modules("mqtt", "mqtt@5.14.1") / "mqtt")
+    mqtt_js(case, node_modules("mqtt", "mqtt@5.18.1") / "mqtt")
 
 
 @pytest.fixture(scope="module")

@@ -1,4 +1,4 @@
-"""OpenTelemetry's JavaScript SDK exports to sites on loopback. It needs Node.js 20 and npm.
+"""OpenTelemetry's JavaScript SDK exports to sites on loopback.
 
 Debian's Prometheus has no OTLP receiver, so opentelemetry_names.txt has the expected names.
 """
@@ -14,8 +14,8 @@ from .tools import node_modules
 
 pytestmark = pytest.mark.sweep
 HERE = pathlib.Path(__file__).parent
-PACKAGES = ["api@1.9.1", "resources@2.12.2", "sdk-metrics@2.12.2",
-            *(f"exporter-metrics-otlp-{flavor}@0.223.3" for flavor in ("proto", "http", "grpc"))]
+PACKAGES = ["api@1.10.0", "resources@3.2.0", "sdk-metrics@3.2.0",
+            *(f"exporter-metrics-otlp-{flavor}@0.303.0" for flavor in ("proto", "http", "grpc"))]
 OVEN = {"job": "north/oven", "instance": "7"}
 
 

@@ -90,7 +90,7 @@ def test_ntfy_gets_the_example_a_json_body_and_a_header(node, tmp_path, port):
 
 
 def test_npm_node_red_gets_objects(node, tmp_path, port):
-    program = node_modules("node-red", "node-red@4") / ".bin/node-red"
+    program = node_modules("node-red", "node-red@5.0.12") / ".bin/node-red"
     out = tmp_path / "red.jsonl"
     flow: list[dict[str, Any]] = [
         {"id": "in", "type": "http in", "url": "/alarm", "method": "post", "wires": [["save"]]},

@@ -10,6 +10,7 @@ import threading
 from typing import Any, Iterator
 
 from harness import ROOT, TIMEOUT, cannot_run, output_of, spawn
+from harness.nodejs import require_nodejs
 
 HOST = "127.0.0.1"
 DOWNLOADS = ROOT / "build/clients"
@@ -48,6 +49,7 @@ def download(name: str, *command: str) -> pathlib.Path:
 
 def node_modules(name: str, *packages: str) -> pathlib.Path:
     """The folder that has these packages from npm. None of their scripts is executed."""
+    require_nodejs()
     return download(name, "npm", "install", "--ignore-scripts", "--no-audit", "--no-fund", *packages) / "node_modules"
 
 

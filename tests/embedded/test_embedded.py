@@ -12,6 +12,7 @@ import pytest
 from harness import ROOT, SEED, TIMEOUT, must, release_ports, reserve_ports, run, spawn, wait_until
 from harness.frames import ROW
 from harness.influxql import results
+from harness.nodejs import require_nodejs
 
 pytestmark = pytest.mark.default_election_timeout
 
@@ -176,6 +177,7 @@ def test_microbit_stores_each_row_once_through_resets_and_killed_nodes(cluster, 
 
 
 def test_wasm32_delivers_its_rows_under_node(make_cluster, tmp_path):
+    require_nodejs()
     node = make_cluster(nodes=1).start().nodes[0]
     must(node.run("db", "create", "plant"))
     must(run(*WASM, "-Wl,--export=run,--allow-undefined", "-o", tmp_path / "firmware", HERE / "wasm.c", OUTBOX, SENDER))

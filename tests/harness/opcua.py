@@ -37,6 +37,7 @@ import subprocess
 import time
 
 from .modbus import Gateway
+from .nodejs import require_nodejs
 from .ports import release_ports, reserve_ports
 from .programs import BIN, ROOT, cannot_run, must, output_of, spawn
 from .waiting import wait_until
@@ -79,8 +80,10 @@ class Server:
     """A context manager for one of KINDS. It trusts every client, or only the certificate in the file `trusts`."""
 
     def __init__(self, folder, kind="open62541", trusts=None, programs=BIN, host=None, **options):
-        if kind == "node-opcua" and not NODE_MODULES.exists():
-            cannot_run("it needs node-opcua: run tests/support/install_deps.sh node-opcua")
+        if kind == "node-opcua":
+            require_nodejs()
+            if not NODE_MODULES.exists():
+                cannot_run("it needs node-opcua: run tests/support/install_deps.sh node-opcua")
         if kind == "asyncua" and not ASYNCUA.exists():
             cannot_run("it needs asyncua: run tests/support/install_deps.sh asyncua, with micromamba on the PATH")
         self.command = {"open62541": [pathlib.Path(programs).resolve() / "opcua_server"],

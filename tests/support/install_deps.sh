@@ -62,7 +62,7 @@ install_kubernetes() {
 # The OPC UA server that the gateway is tested against goes into build/node-opcua. None of the
 # packages' scripts is executed.
 install_node_opcua() {
-    folder=$root/build/node-opcua version=2.182.2
+    folder=$root/build/node-opcua version=2.193.0
     grep -qsF "\"version\": \"$version\"" "$folder/node_modules/node-opcua/package.json" ||
         npm install --ignore-scripts --no-audit --no-fund --loglevel error --save-exact \
             --prefix "$folder" "node-opcua@$version"
@@ -153,7 +153,7 @@ for purpose in "$@"; do
     clients) more="influxdb-client python3-influxdb python3-aioinflux collectd-core icinga2-bin" ;;
     drivers) more="default-jdk-headless libpostgresql-jdbc-java odbc-postgresql postgresql-client python3-psycopg
         python3-psycopg2 python3-pyodbc python3-sqlalchemy" ;;
-    devices) more="default-jdk-headless libmbedtls-dev mosquitto-clients nodejs node-mqtt openssl
+    devices) more="default-jdk-headless libmbedtls-dev mosquitto-clients node-mqtt openssl
         python3-paho-mqtt" ;;
     targets) more="influxdb victoria-metrics" ;;
     webhooks) more="prometheus-alertmanager"
@@ -164,7 +164,7 @@ for purpose in "$@"; do
     python) more="git make libpython3-dev python3-influxdb python3-pandas python3-pip python3-pytest
         python3-setuptools python3-venv python3-wheel" ;;
     browser) more="chromium chromium-driver libnss3-tools python3-selenium fonts-dejavu-core" ;;
-    embedded) more="gcc-arm-none-eabi nodejs qemu-system-arm" ;;
+    embedded) more="gcc-arm-none-eabi qemu-system-arm" ;;
     fleet) more="ansible iproute2 mmdebstrap mosquitto-clients openssh-client prometheus python3-cryptography
         python3-pytest systemd-container" ;;
     new-ansible) more=
