@@ -140,7 +140,9 @@ void router_answer(struct worker *worker, struct route *route)
 
 void router_fail(struct worker *worker, struct route *route, enum err code, uint32_t retry_ms)
 {
-    answer_set(&route->answer, code, route->answer.leader, retry_ms);
+    route->answer.code = code;
+    route->answer.retry_ms = retry_ms;
+    (void)snprintf(route->answer.text, sizeof route->answer.text, "%s", err_detail());
     router_answer(worker, route);
 }
 
