@@ -1,5 +1,6 @@
 """The hosts and links of the simulation in which this process runs."""
 import ctypes
+import functools
 import itertools
 import os
 import pathlib
@@ -13,9 +14,19 @@ HOST_COUNT = 62
 MS = 10 ** 6
 SECOND = 10 ** 9
 
-library = ctypes.PyDLL(None)
+
+class Library(ctypes.PyDLL):
+    def __getattr__(self, name: str) -> Any:
+        try:
+            return super().__getattr__(name)
+        except AttributeError:
+            raise AttributeError("this runs only in a simulation; give the test the marker `simulated`") from None
 
 
+library = Library(None)
+
+
+@functools.cache
 def is_simulated() -> bool:
     return hasattr(library, "sitesim_get")
 
@@ -34,6 +45,9 @@ def is_paused(pid: int) -> bool:
 class Switch:
     """A number of a host or a link that the simulation holds. It is 0 at first, unless its comment says otherwise."""
 
+    def __init__(self, least: int = 0, most: int = 10 ** 18) -> None:
+        self.least, self.most = least, most
+
     def __set_name__(self, _: type, name: str) -> None:
         self.name = name.encode()
 
@@ -41,6 +55,9 @@ class Switch:
         return int(library.sitesim_get(self.name, *owner.keys[0]))
 
     def __set__(self, owner: Any, value: float) -> None:
+        if not self.least <= value <= self.most or 0 < value < 1:
+            raise ValueError(f"{self.name.decode()} must be a whole number from {self.least} to {self.most}, "
+                             f"not {value}")
         for key in owner.keys:
             library.sitesim_set(self.name, *key, int(value))
 
@@ -57,7 +74,7 @@ class Host:
     is_off = Switch()  # It takes no packets. cut_power() sets this.
     shares_loopback = Switch()  # All such hosts reach each other's ports at 127.0.0.1.
 
-    clock_offset_ns = Switch()  # How far the wall clock is ahead.
+    clock_offset_ns = Switch(-4 * 10 ** 18, 4 * 10 ** 18)  # How far the wall clock is ahead.
     suspended_ns = Switch()  # How far the boot clock is ahead of the monotonic one.
     clock_is_synchronized = Switch()  # What adjtimex() reports; true at first.
     clock_is_coarse = Switch()  # The wall clock shows whole seconds.
@@ -93,6 +110,8 @@ class Host:
 
         Returns the number of sectors that were lost.
         """
+        if not os.path.isdir(folder):
+            raise NotADirectoryError(f"{folder} is no folder, so a power cut could lose nothing in it")
         self.steps_until_power_cut = 0
         library.sitesim_power_off(self.number)
         return power.lose_unsynced(pathlib.Path(folder), random.Random(os.urandom(8)))
@@ -120,9 +139,9 @@ class Link:
 
     delay_ns = Switch()  # One way; 0.1 ms at first. Each packet takes up to 0.2 ms more.
     bytes_per_s = Switch()  # 0 means no limit.
-    loss_ppm = Switch()  # How many of a million packets are lost.
-    packet_size_max = Switch()  # Larger packets are lost. 0 means no limit.
-    packets_left = Switch()  # It is cut after so many. -1, as at first, means no limit.
+    loss_ppm = Switch(most=10 ** 6)  # How many of a million packets are lost.
+    packet_size_max = Switch()  # Larger packets, with their headers, are lost. 0 means no limit.
+    packets_left = Switch(least=-1)  # It is cut after so many. -1, as at first, means no limit.
 
     def __init__(self, one: Host, other: Host) -> None:
         self.keys = [(one.number, other.number), (other.number, one.number)]

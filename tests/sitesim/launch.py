@@ -1,4 +1,5 @@
 """Starting a simulation from outside."""
+import argparse
 import dataclasses
 import functools
 import os
@@ -32,6 +33,22 @@ class Result:
     cpu_s: float
 
 
+def natural(text: str) -> int:
+    """The type of an option such as a seed."""
+    if not text.isdecimal() or int(text) >= 1 << 63:
+        raise argparse.ArgumentTypeError(f"{text} is not a whole number from 0 to 2^63 - 1")
+    return int(text)
+
+
+def real_folder(text: str) -> pathlib.Path:
+    """The type of an option that names a folder, which is created."""
+    try:
+        os.makedirs(text, exist_ok=True)
+    except OSError as error:
+        raise argparse.ArgumentTypeError(f"cannot create the folder {text}: {error.strerror}") from error
+    return pathlib.Path(text).resolve()
+
+
 def command_for(seed: int, command: Sequence[object], keep: Optional[pathlib.Path] = None,
                 traces: bool = False) -> list[str]:
     """The launcher's command. The folder `keep` is KEEP inside, and gets the trace."""
@@ -50,7 +67,8 @@ def environment_for(seed: int) -> dict[str, str]:
 
 def run(seed: int, command: Sequence[object], keep: Optional[pathlib.Path] = None, traces: bool = False) -> Result:
     """Run a command in a new simulation, from the root of the repository."""
-    done = subprocess.run(command_for(seed, command, keep, traces), env=environment_for(seed), cwd=ROOT,
+    launcher = ["setpriv", "--pdeathsig", "KILL", *command_for(seed, command, keep, traces)]  # It ends with its caller.
+    done = subprocess.run(launcher, env=environment_for(seed), cwd=ROOT,
                           stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True,
                           errors="replace")
     summary = SUMMARY.search(done.stdout)
@@ -62,8 +80,10 @@ def run(seed: int, command: Sequence[object], keep: Optional[pathlib.Path] = Non
 @functools.cache
 def obstacle() -> Optional[str]:
     """Why no simulation can run on this machine, or None."""
-    if os.uname().machine != "x86_64" or not LAUNCHER.exists():
-        return f"the simulation needs x86-64, and {LAUNCHER}"
+    if os.uname().machine != "x86_64":
+        return "the simulation needs x86-64"
+    if not LAUNCHER.exists():
+        return f"{LAUNCHER} is missing: build the target `programs`, and set MILLRACE_BIN to its folder"
     try:
         run(1, ["true"])
     except RuntimeError as error:

@@ -5,7 +5,9 @@ through its exit code.
 """
 import enum
 import os
+import pathlib
 import shlex
+import shutil
 import sys
 from typing import Any, Iterator
 
@@ -14,6 +16,9 @@ import pytest
 from harness.programs import BIN, ROOT, SEED
 
 from . import launch
+
+
+TEMPORARY = pathlib.Path("/tmp/pytest")
 
 
 class Outcome(enum.IntEnum):
@@ -30,9 +35,12 @@ class SimulatedTest(pytest.Item):
         names = [name for marker in self.iter_markers("simulated") for name in marker.args]
         variables = [f"{name}={os.environ[name]}" for name in names if name in os.environ]
         test = f"{self.path.relative_to(ROOT)}::{self.nodeid.partition('::')[2]}"
-        return ["env", *variables, sys.executable, "-m", "pytest", "-q", "-rsP", "--runxfail", test]
+        return ["env", *variables, sys.executable, "-m", "pytest", "-q", "-rsP", "--runxfail",
+                "--basetemp", str(TEMPORARY), test]
 
     def runtest(self) -> None:
+        if not self.path.is_relative_to(ROOT):
+            pytest.fail(f"a simulated test must be in a file below {ROOT}")
         if reason := launch.obstacle():
             pytest.skip(reason)
         result = launch.run(SEED, self.command())
@@ -85,3 +93,9 @@ class Inside:
 
     def pytest_sessionfinish(self, session: pytest.Session) -> None:
         session.exitstatus = self.outcome or session.exitstatus
+        # Only now, since a test that wrote to the real folder itself would be another run.
+        for log in TEMPORARY.rglob("*.log") if launch.KEEP.is_dir() else ():
+            if log.parent.name != "log":  # Those are a node's Raft log.
+                kept = launch.KEEP / log.relative_to(TEMPORARY)
+                kept.parent.mkdir(parents=True, exist_ok=True)
+                shutil.copyfile(log, kept)

@@ -1,6 +1,9 @@
 """A run follows from its seed, nothing escapes from it, and hosts have their own clocks, disks and power."""
 import os
+import select
+import shutil
 import signal
+import socket
 import subprocess
 import sys
 import textwrap
@@ -10,7 +13,7 @@ import pytest
 
 from harness.programs import SEED
 from sitesim import launch
-from sitesim.control import SECOND, Host
+from sitesim.control import SECOND, Host, Link
 
 SECTOR = 512
 OLD, NEW = b"a" * SECTOR, b"b" * SECTOR
@@ -56,6 +59,8 @@ def test_a_call_that_bypasses_the_library_ends_the_run(call, number):
      "was closed by a call that bypassed the simulation"),
     ("import os; os.posix_spawn('/bin/true', ['true'], os.environ)", "posix_spawn() is not simulated"),
     ("import select, socket; select.epoll().register(s := socket.socket(), select.EPOLLET)", "only level-triggered"),
+    ("import ctypes; ctypes.CDLL(None).pthread_mutex_timedlock(0, 0)", "pthread_mutex_timedlock() is not simulated"),
+    ("import os; os.open('/tmp/a', os.O_CREAT | os.O_SYNC)", "O_SYNC and O_DSYNC are not simulated"),
     ("import threading; threading.Event().wait()", "deadlock")])
 def test_what_cannot_be_simulated_ends_the_run(script, message):
     result = simulate(script)
@@ -73,7 +78,7 @@ def test_each_host_has_its_own_clocks():
     now = time.time()
     with host:
         assert time.clock_gettime(time.CLOCK_BOOTTIME) - time.monotonic() == pytest.approx(50, abs=0.01)
-        assert int(subprocess.check_output(["date", "+%s"], env={})) == int(now) - 3600
+        assert int(subprocess.check_output(["env", "-i", "date", "+%s"], env={})) == int(now) - 3600
     time.sleep(365 * 86400)
     assert time.time() - now == pytest.approx(365 * 86400, abs=1)
 
@@ -154,3 +159,44 @@ def test_a_sync_that_hangs_ends_when_the_disk_recovers(tmp_path):
     assert child.poll() is None
     host.sync_ns = 0
     assert child.wait(timeout=1) == 0
+
+
+@pytest.mark.simulated
+def test_a_thread_and_its_sockets_belong_to_the_host_on_which_they_were_made(tmp_path):
+    one, other = Host(1), Host(2)
+    one.sync_ns, one.disk_is_full = 5 * SECOND, True
+    Link(one, other).cut()
+    with other:
+        listener = socket.create_server((other.address, 80))
+    with one:
+        client, began = socket.socket(), time.monotonic()
+        os.fsync(os.open(tmp_path, os.O_DIRECTORY))
+        assert time.monotonic() - began > 5 and os.statvfs(tmp_path).f_bavail == 0
+    client.settimeout(3)
+    with listener, client, pytest.raises(TimeoutError):
+        client.connect((other.address, 80))
+
+
+@pytest.mark.simulated
+@pytest.mark.parametrize("change", [lambda: os.truncate("data", 0), lambda: shutil.copyfile(__file__, "data")],
+                         ids=["truncate", "copy"])
+def test_a_power_cut_can_undo_a_truncation_and_a_copy(tmp_path, change):
+    outcomes = after_power_cuts(tmp_path, lambda: (store(), change()))
+    assert {files["data"] == OLD * 8 for files in outcomes} == {False, True}
+
+
+@pytest.mark.simulated
+def test_epoll_starves_no_socket():
+    sockets = [socket.socket(type=socket.SOCK_DGRAM) for _ in range(3)]
+    with select.epoll() as epoll:
+        for each in sockets:
+            epoll.register(each, select.EPOLLOUT)
+        assert len({epoll.poll(maxevents=1)[0][0] for _ in sockets}) == len(sockets)
+
+
+@pytest.mark.simulated
+@pytest.mark.parametrize("switch, value", [
+    ("delay_ns", -5), ("delay_ns", 0.05), ("loss_ppm", 2e6), ("bytes_per_s", 1e19)])
+def test_a_switch_refuses_a_value_that_makes_no_sense(switch, value):
+    with pytest.raises(ValueError, match=switch):
+        setattr(Link(Host(1), Host(2)), switch, value)

@@ -4,24 +4,35 @@ import collections
 import pathlib
 import sys
 
+from sitesim import launch
+
 from . import case, runner
 
 
 def parse_options() -> argparse.Namespace:
     parser = argparse.ArgumentParser(prog="python3 -m sitesim.search", description=__doc__)
-    parser.add_argument("--seeds", nargs=2, type=int, metavar=("FROM", "COUNT"), required=True)
+    parser.add_argument("--seeds", nargs=2, type=launch.natural, metavar=("FROM", "COUNT"), required=True)
     case.add_options(parser)
     parser.add_argument("--strict", action="store_true", help="known faults fail a seed too")
     parser.add_argument("--no-shrink", action="store_true", help="do not look for a shorter list of faults")
     parser.add_argument("--keep-going", action="store_true", help="do not stop at the first seed that fails")
-    parser.add_argument("--logs", type=pathlib.Path, metavar="FOLDER",
+    parser.add_argument("--logs", type=launch.real_folder, metavar="FOLDER",
                         help="save the logs of each seed's run, nodes and clients below this folder")
-    return parser.parse_args()
+    options = parser.parse_args()
+    first, count = options.seeds
+    if count == 0:
+        parser.error("--seeds needs a COUNT of at least 1")
+    for seed in range(first, first + count) if options.faults else ():
+        if not set(options.faults) <= set(known := range(len(case.Case(seed, options.long).plan().faults))):
+            parser.error(f"seed {seed} has only the faults {list(known)}")
+    if reason := launch.obstacle():
+        parser.exit(1, f"{reason}\n")
+    return options
 
 
 def run_with_logs(chosen: case.Case, folder: pathlib.Path) -> runner.Report:
     folder.mkdir(parents=True, exist_ok=True)
-    report = runner.run_once(chosen, folder.resolve())
+    report = runner.run_once(chosen, folder)
     (folder / "run.log").write_text(report.run.output)
     return report
 

@@ -49,7 +49,7 @@ class Inspection:
 
     def refused_writes(self) -> Complaint:
         node = progress.slow_node(self.world, self.client, [])
-        return f"{node.name}: {node.status().get('ready_detail')}" if node else None
+        return f"{node.name}: {node.status().get('ready_detail') or node.log_lines()[-1:]}" if node else None
 
     def is_expected(self, problem: dict[str, Any]) -> bool:
         """Two reports outlast their causes, as the manual says.

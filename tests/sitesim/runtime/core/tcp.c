@@ -42,18 +42,17 @@ static void init_end(int id, int host, struct sockaddr_in address)
                                     .consumed = TCP_FIRST_BYTE};
 }
 
-int tcp_connect(struct sockaddr_in bound, const struct sockaddr_in *to)
+int tcp_connect(int host, struct sockaddr_in bound, const struct sockaddr_in *to)
 {
-    const struct thread *thread = scheduler_current();
-    int peer_host = network_route(thread->host, SOCK_STREAM, to);
+    int peer_host = network_route(host, SOCK_STREAM, to);
     int id;
 
     if (peer_host == 0)
         return -ENETUNREACH;
     id = 2 * add_connection();
-    init_end(id, thread->host, network_source(thread->host, bound, to));
+    init_end(id, host, network_source(host, bound, to));
     init_end(id ^ 1, peer_host, *to);
-    tcp_end(id)->process = thread->process;
+    tcp_end(id)->process = scheduler_current()->process;
     tcp_end(id)->queued = TCP_FIRST_BYTE;
     tcp_schedule(id);
     return id;

@@ -84,8 +84,8 @@ struct tcp {
 /** Return the end with this ID. Its peer is `id ^ 1`. */
 struct tcp_end *tcp_end(int id);
 
-/** Begin to connect for the current thread. Returns the ID of its end, or a negative errno. */
-int tcp_connect(struct sockaddr_in bound, const struct sockaddr_in *to);
+/** Begin to connect for the current process. Returns the ID of its end, or a negative errno. */
+int tcp_connect(int host, struct sockaddr_in bound, const struct sockaddr_in *to);
 
 /** Take the oldest connection from the backlog of a port, which must have one. Returns its ID. */
 int tcp_accept(int port);

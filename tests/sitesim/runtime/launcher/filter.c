@@ -35,7 +35,7 @@ static const struct {
     CALL(sendto), CALL(sendmsg), CALL(sendmmsg), CALL(recvfrom), CALL(recvmsg), CALL(recvmmsg),
     /* What a power cut has to know of. */
     CALL(fsync), CALL(fdatasync), CALL(sync), CALL(syncfs), CALL(msync), CALL(pwrite64),
-    CALL(pwritev), CALL(pwritev2),
+    CALL(pwritev), CALL(pwritev2), CALL(truncate),
     /* Processes and threads. */
     CALL(kill), CALL(vfork), CALL(exit), CALL(exit_group),
 };
@@ -79,6 +79,11 @@ int filter_install(void)
     return_if(&program, KERNEL_PERMIT, SECCOMP_RET_ALLOW);
     load(&program, offsetof(struct seccomp_data, nr));
     return_if(&program, SYS_socket, SECCOMP_RET_ERRNO | EAFNOSUPPORT);
+
+    /* Programs then copy with read() and write(), which the library sees. */
+    return_if(&program, SYS_sendfile, SECCOMP_RET_ERRNO | ENOSYS);
+    return_if(&program, SYS_splice, SECCOMP_RET_ERRNO | ENOSYS);
+    return_if(&program, SYS_copy_file_range, SECCOMP_RET_ERRNO | ENOSYS);
 
     /* libc wakes its own futexes even if no thread waits. */
     skip_unless(&program, SYS_futex, 5);

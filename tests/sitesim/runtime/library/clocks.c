@@ -15,7 +15,8 @@ enum { RESIDENT_KIB = 32000 };
 
 static bool is_wall(clockid_t clock)
 {
-    return clock == CLOCK_REALTIME || clock == CLOCK_REALTIME_COARSE;
+    return clock == CLOCK_REALTIME || clock == CLOCK_REALTIME_COARSE ||
+           clock == CLOCK_REALTIME_ALARM || clock == CLOCK_TAI;
 }
 
 static int64_t offset_ns(clockid_t clock)
@@ -72,6 +73,12 @@ HOOK(int, clock_gettime, clockid_t clock, struct timespec *ret_now)
 {
     *ret_now = clocks_read(clock);
     return 0;
+}
+
+HOOK(int, timespec_get, struct timespec *ret_now, int base)
+{
+    *ret_now = clocks_read(CLOCK_REALTIME);
+    return base;
 }
 
 HOOK(int, clock_getres, clockid_t clock, struct timespec *ret_resolution)

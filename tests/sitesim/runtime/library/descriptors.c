@@ -80,7 +80,7 @@ long descriptors_add(long fd, enum descriptor_kind kind)
     CHECK(at < DESCRIPTORS_MAX);
     if (at == entry_end)
         entry_end++;
-    entries[at] = (struct descriptor){.kind = kind, .due_ns = NEVER};
+    entries[at] = (struct descriptor){.kind = kind, .host = self_thread()->host, .due_ns = NEVER};
     if (kind == DESCRIPTOR_EPOLL) {
         entries[at].watches =
             mmap(NULL, WATCHES_SIZE, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);

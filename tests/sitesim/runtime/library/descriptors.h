@@ -34,6 +34,7 @@ struct descriptor {
     int references;         /* How many numbers it has; 0 in an unused entry. */
     struct waiters waiters; /* Of an event, a timer or an epoll. */
 
+    int host;                /* That of the thread which has created it. */
     int port;                /* Of a socket that is bound and not a connection, or 0. */
     int end;                 /* Of a connection. */
     struct sockaddr_in peer; /* Of a UDP socket that is connected. */
@@ -45,6 +46,7 @@ struct descriptor {
 
     struct watch *watches; /* Of an epoll: its simulated descriptors. Owned. */
     int watch_count;
+    int next_watch;          /* Where the next search for ready ones begins. */
     uint64_t checked_events; /* The `kernel_events` at which its real ones were not ready. */
 };
 

@@ -16,28 +16,21 @@
 #define SYNC_JITTER_NS (700 * NS_PER_US)
 #define SEGMENT_SUFFIX ".mrs"
 
-static struct host *own_host(void)
-{
-    int host = self_process()->host;
-
-    return &simulation->hosts[host];
-}
-
 /* Fill in the status of a descriptor, and return whether its changes are journaled. */
 static bool is_journaled(int fd, mode_t type, struct stat *ret_status)
 {
-    return self_process()->host != DRIVER_HOST && KERNEL(fstat, fd, ret_status) == 0 &&
+    return self_thread()->host != DRIVER_HOST && KERNEL(fstat, fd, ret_status) == 0 &&
            (ret_status->st_mode & S_IFMT) == type && ret_status->st_dev == simulation->disk_device;
 }
 
 /* Each write, sync and rename is a step, before which the power may fail. */
 static void step(void)
 {
-    struct host *host = own_host();
+    struct host *host = self_host();
 
     self_maybe_preempt();
     if (host->steps_until_power_cut > 0 && --host->steps_until_power_cut == 0)
-        processes_power_off(self_process()->host);
+        processes_power_off(self_thread()->host);
 }
 
 /* A change of the switch also affects the calls that are being delayed. */
@@ -107,6 +100,16 @@ HOOK(int, ftruncate, int fd, off_t size)
 }
 HOOK_ALIAS(ftruncate64, ftruncate);
 
+HOOK(int, truncate, const char *path, off_t size)
+{
+    long fd = KERNEL(open, path, O_WRONLY), result = fd < 0 ? fd : disk_resize((int)fd, size);
+
+    if (fd >= 0)
+        (void)KERNEL(close, fd);
+    return hook_status(result);
+}
+HOOK_ALIAS(truncate64, truncate);
+
 HOOK(int, posix_fallocate, int fd, off_t offset, off_t size)
 {
     struct stat file = {0};
@@ -131,7 +134,7 @@ static void set_modified(int fd)
 
 HOOK(int, fsync, int fd)
 {
-    const struct host *host = own_host();
+    const struct host *host = self_host();
     struct journal_mark mark = {0};
     struct stat status = {0};
     bool is_file;
@@ -173,7 +176,7 @@ HOOK(int, mkdir, const char *path, mode_t mode)
 HOOK(int, renameat2, int from_fd, const char *from, int to_fd, const char *to, unsigned flags)
 {
     step();
-    if (own_host()->seals_fail && strstr(to, SEGMENT_SUFFIX) != NULL)
+    if (self_host()->seals_fail && strstr(to, SEGMENT_SUFFIX) != NULL)
         return hook_status(-ENOSPC);
     return hook_status(KERNEL(renameat2, from_fd, from, to_fd, to, flags));
 }
@@ -201,7 +204,7 @@ static bool is_slow_to_read(int fd)
 {
     char link[32], path[PATH_MAX] = "";
 
-    if (own_host()->read_ns == 0)
+    if (self_host()->read_ns == 0)
         return false;
     (void)snprintf(link, sizeof link, "/proc/self/fd/%d", fd);
     return KERNEL(readlink, link, path, sizeof path - 1) > 0 &&
@@ -213,7 +216,7 @@ HOOK(ssize_t, preadv2, int fd, const struct iovec *parts, int count, off_t offse
     if (is_slow_to_read(fd)) {
         if (flags & RWF_NOWAIT)
             return hook_result(-EAGAIN);
-        delay(simulation->now_ns, &own_host()->read_ns);
+        delay(simulation->now_ns, &self_host()->read_ns);
     }
     return hook_result(KERNEL(preadv, fd, parts, count, offset));
 }

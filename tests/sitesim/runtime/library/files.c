@@ -32,6 +32,9 @@ HOOK(int, open, const char *path, int flags, ...)
     va_list arguments;
     long fd;
 
+    (void)self_thread();
+    if ((flags & O_DSYNC) != 0) /* O_SYNC includes it. */
+        simulation_fail("O_SYNC and O_DSYNC are not simulated; call fsync() on %s", path);
     va_start(arguments, flags);
     fd = KERNEL(open, stand_in_for(path), flags & ~O_TRUNC, va_arg(arguments, mode_t));
     va_end(arguments);
@@ -52,6 +55,14 @@ HOOK(FILE *, fopen, const char *path, const char *mode)
     return HOOK_NEXT(fopen)(stand_in_for(path), mode);
 }
 HOOK_ALIAS(fopen64, fopen);
+
+HOOK(FILE *, fdopen, int fd, const char *mode)
+{
+    (void)self_thread();
+    if (descriptors_find(fd) != NULL)
+        simulation_fail("stdio on a socket is not simulated");
+    return HOOK_NEXT(fdopen)(fd, mode);
+}
 
 /* ---- Times ---- */
 
@@ -97,7 +108,7 @@ HOOK_ALIAS(fstat64, fstat);
 
 HOOK(int, statfs, const char *path, struct statfs *ret_disk)
 {
-    const int host = self_process()->host;
+    const int host = self_thread()->host;
     const fsblkcnt_t free_blocks = simulation->hosts[host].disk_is_full ? 0 : FREE_BLOCKS;
 
     *ret_disk = (struct statfs){.f_type = EXT4_SUPER_MAGIC,

@@ -2,6 +2,7 @@
 
 #include <limits.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/resource.h>
 #include <sys/wait.h>
@@ -44,14 +45,6 @@ HOOK(pid_t, fork, void)
 }
 HOOK_ALIAS(vfork, fork);
 
-HOOK(int, posix_spawn, pid_t *ret_pid, const char *path)
-{
-    (void)ret_pid;
-    (void)self_thread();
-    simulation_fail("posix_spawn() is not simulated; start %s with fork()", path);
-}
-HOOK_ALIAS(posix_spawnp, posix_spawn);
-
 static bool has_name(const char *variable, const char *name)
 {
     return strncmp(variable, name, strlen(name)) == 0 && variable[strlen(name)] == '=';
@@ -84,6 +77,24 @@ HOOK(int, execve, const char *path, char *const arguments[], char *const variabl
 HOOK(int, execv, const char *path, char *const arguments[])
 {
     return hook_execve(path, arguments, environ);
+}
+
+HOOK(int, execvp, const char *name, char *const arguments[])
+{
+    const char *folders = getenv("PATH") != NULL ? getenv("PATH") : "/usr/bin:/bin";
+
+    if (strchr(name, '/') != NULL)
+        return hook_execve(name, arguments, environ);
+    while (*folders != '\0') {
+        const int size = (int)strcspn(folders, ":");
+        char path[PATH_MAX];
+
+        (void)snprintf(path, sizeof path, "%.*s/%s", size, folders, name);
+        if (KERNEL(access, path, X_OK) == 0)
+            return hook_execve(path, arguments, environ);
+        folders += size + (folders[size] == ':');
+    }
+    return hook_status(-ENOENT);
 }
 
 /* This library comes before ASan's runtime. The check for leaks would stop all threads through

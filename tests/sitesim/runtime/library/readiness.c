@@ -254,10 +254,15 @@ static int collect(int fd, struct epoll_event *events, int capacity, struct wait
         if (count == 0)
             epoll->checked_events = simulation->scheduler.kernel_events;
     }
-    for (int at = 0; at < epoll->watch_count && count < capacity; at++) {
+    for (int seen = 0; seen < epoll->watch_count; seen++) {
+        const int at = (epoll->next_watch + seen) % epoll->watch_count;
         const struct watch *watch = &epoll->watches[at];
         int bits = ready_bits(watch->fd, (int)watch->event.events, wait);
 
+        if (bits != 0 && count == capacity) { /* It comes first the next time, so none starves. */
+            epoll->next_watch = at;
+            break;
+        }
         if (bits != 0)
             events[count++] = (struct epoll_event){(uint32_t)bits, watch->event.data};
     }

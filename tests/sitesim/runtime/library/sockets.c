@@ -70,7 +70,7 @@ static int bind_to(int fd, struct sockaddr_in address)
     if (socket->port != 0 || socket->kind == DESCRIPTOR_CONNECTION)
         return -EINVAL;
     port = network_bind((struct port){.process = self_thread()->process,
-                                      .host = self_thread()->host,
+                                      .host = socket->host,
                                       .type = real_option(fd, SOL_SOCKET, SO_TYPE),
                                       .is_shared = real_option(fd, SOL_SOCKET, SO_REUSEPORT),
                                       .is_reused = real_option(fd, SOL_SOCKET, SO_REUSEADDR),
@@ -153,7 +153,8 @@ HOOK(int, accept, int fd, void *ret_peer, socklen_t *size)
 
 static int connect_tcp(int fd, const struct sockaddr_in *to)
 {
-    int end = tcp_connect(simulation->network.ports[descriptors_find(fd)->port].address, to);
+    const struct descriptor *socket = descriptors_find(fd);
+    int end = tcp_connect(socket->host, simulation->network.ports[socket->port].address, to);
     int result;
 
     if (end < 0)
