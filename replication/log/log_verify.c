@@ -42,7 +42,8 @@ static enum err check_zeros(const struct log *log, struct log_reader *reader,
     return ERR_OK;
 }
 
-/* Check all records. The last one has to end at `end`. */
+/* Check all records. The last one has to end at `end`. After the last record of an earlier life,
+ * the padding may have the remains of a torn write, which the recovery has skipped. */
 static enum err check_records(const struct log *log, struct log_reader *reader,
                               const struct log_part *part, uint64_t end)
 {
@@ -51,6 +52,7 @@ static enum err check_records(const struct log *log, struct log_reader *reader,
 
     while (at < end && err == ERR_OK) {
         struct log_record_header header;
+        uint16_t life = reader->life;
         uint64_t offset;
         bool found;
 
@@ -60,14 +62,17 @@ static enum err check_records(const struct log *log, struct log_reader *reader,
         if (!found)
             return damaged(log, part->number, at, "the record is corrupt");
         offset = log_position_offset(header.position);
-        err = check_zeros(log, reader, part, at, offset);
+        if (header.life == life)
+            err = check_zeros(log, reader, part, at, offset);
         at = offset + log_record_bytes(header.size);
         if (err == ERR_OK)
             err = check_zeros(log, reader, part, offset + sizeof header + header.size, at);
     }
     if (err == ERR_OK && at != end)
         return damaged(log, part->number, end, "the last record does not end here");
-    return err == ERR_OK ? check_zeros(log, reader, part, end, log_align(end)) : err;
+    if (err != ERR_OK || reader->life != log->life)
+        return err;
+    return check_zeros(log, reader, part, end, log_align(end));
 }
 
 static enum err check_file(const struct log *log, const struct disk *disk,
