@@ -1,12 +1,14 @@
 #include "node/cluster/membership/leader_health.h"
 
+#include "node/cluster/membership/placement.h"
 #include "storage/base/check.h"
 #include "storage/base/integers.h"
 
 enum {
     META = 0,
-    SLOW_PART = 10, /* A figure below this part of the election timeout is never slow. */
-    SLOW_FACTOR = 8,
+    SLOW_PART = 10, /* The fixed saving, as a part of the election timeout. */
+    LED_LATELY_MS = 5000,
+    LARGE_SITE = 5, /* From so many members on, a quorum needs two peers. */
     AVERAGE_TICKS = 16,
     UNWELL_STRIKES = 25,
     STRIKES_MAX = 30,
@@ -70,14 +72,20 @@ static uint32_t delay_ms(const struct leader_peer *peer)
     return max_u32(peer->round_trip_ms, overdue * LEADER_HEALTH_TICK_MS);
 }
 
-/* The limit keeps one long delay from counting as much as many shorter ones. */
-static void add_sample(struct leader_health *health, uint64_t sample_ms,
-                       const struct leader_facts *facts)
+/* The limit keeps one long delay from counting as much as many shorter ones. It leaves room to
+ * exceed twice the cost of the best peer, however far away that is. */
+static void add_sample(struct leader_health *health, uint64_t sample_ms, uint32_t limit_ms)
 {
-    uint64_t sample_us = 1000 * min_u64(sample_ms, min_u32(facts->election_ms, UINT16_MAX));
+    uint64_t sample_us = 1000 * min_u64(sample_ms, min_u32(limit_ms, UINT16_MAX));
 
-    health->figure_us =
-        (uint32_t)(((uint64_t)health->figure_us * (AVERAGE_TICKS - 1) + sample_us) / AVERAGE_TICKS);
+    health->cost_us =
+        (uint32_t)(((uint64_t)health->cost_us * (AVERAGE_TICKS - 1) + sample_us) / AVERAGE_TICKS);
+}
+
+static bool is_slower(const struct leader_report *one, const struct leader_report *other,
+                      const struct leader_facts *facts)
+{
+    return one->cost_ms >= 2 * (uint32_t)other->cost_ms + facts->election_ms / SLOW_PART;
 }
 
 /* Returns whether some peer has responded on time. */
@@ -85,16 +93,14 @@ static bool measure(struct leader_health *health, const struct members *members,
                     const struct leader_facts *facts)
 {
     uint64_t ticks = (facts->now_ms - health->assessed_ms) / LEADER_HEALTH_TICK_MS;
-    uint32_t fastest_ms = UINT32_MAX;
+    uint32_t fastest_ms = UINT32_MAX, second_ms = UINT32_MAX, best_cost_ms = UINT16_MAX, count = 0;
     bool hears = false;
 
-    for (uint64_t i = 1; health->assessed_ms != 0 && i < min_u64(ticks, STRIKES_MAX); i++)
-        add_sample(health, i * LEADER_HEALTH_TICK_MS, facts);
-    health->assessed_ms = facts->now_ms;
     health->own.unreached = 0;
     MEMBERS_EACH (slot, id, members) {
         struct leader_peer *peer = peer_at(health, slot, id);
 
+        count++;
         if (slot == members->self)
             continue;
         peer->silent += peer->silent < UINT16_MAX;
@@ -102,20 +108,21 @@ static bool measure(struct leader_health *health, const struct members *members,
         if (!is_reached(peer, facts))
             health->own.unreached++;
         hears |= peer->received_ms != 0 && peer->missed <= ON_TIME_TICKS;
-        if (has_report(peer, facts))
-            fastest_ms = min_u32(fastest_ms, delay_ms(peer));
+        if (!has_report(peer, facts))
+            continue;
+        second_ms = min_u32(second_ms, max_u32(fastest_ms, delay_ms(peer)));
+        fastest_ms = min_u32(fastest_ms, delay_ms(peer));
+        best_cost_ms = min_u32(best_cost_ms, peer->report.cost_ms);
     }
-    /* Without any peer, nothing shows whose fault the silence is. */
-    add_sample(health, fastest_ms == UINT32_MAX ? 0 : fastest_ms, facts);
-    health->own.figure_ms = (uint16_t)(health->figure_us / 1000);
+    if (fastest_ms == UINT32_MAX) /* Without any peer, nothing shows whose fault the silence is. */
+        fastest_ms = best_cost_ms = 0;
+    for (uint64_t i = 1; health->assessed_ms != 0 && i < min_u64(ticks, STRIKES_MAX); i++)
+        add_sample(health, i * LEADER_HEALTH_TICK_MS, facts->election_ms + 2 * best_cost_ms);
+    health->assessed_ms = facts->now_ms;
+    add_sample(health, count >= LARGE_SITE && second_ms != UINT32_MAX ? second_ms : fastest_ms,
+               facts->election_ms + 2 * best_cost_ms);
+    health->own.cost_ms = (uint16_t)(health->cost_us / 1000);
     return hears;
-}
-
-static bool is_slower(const struct leader_report *one, const struct leader_report *other,
-                      const struct leader_facts *facts)
-{
-    return one->figure_ms >= facts->election_ms / SLOW_PART &&
-           one->figure_ms >= SLOW_FACTOR * (uint32_t)other->figure_ms;
 }
 
 static bool is_worse(const struct leader_report *one, const struct leader_report *other,
@@ -135,35 +142,54 @@ static void put_on_probation(struct leader_peer *peer, bool unwell, bool planned
             peer->hold_ms = 0;
         if (!planned)
             peer->hold_ms = min_u64(2 * peer->hold_ms, LEADER_HEALTH_HOLD_MS_MAX);
-        peer->was_unwell = false;
     }
-    peer->was_unwell |= unwell;
     peer->hold_ms =
         max_u64(peer->hold_ms, unwell ? LEADER_HEALTH_UNWELL_HOLD_MS : LEADER_HEALTH_HOLD_MS);
     peer->well_ms = now_ms + peer->hold_ms;
 }
 
-static void watch_peer(struct leader_peer *peer, const struct peer_health *health, bool hears,
-                       const struct leader_facts *facts)
+/* If the load itself is too much for any leader's link, each new leader becomes unwell in turn, and
+ * is fast again as a follower. So each such failure makes the others slower to hand over to it. */
+static void note_failed_leader(struct leader_peer *peer, bool leads, bool unwell, uint64_t now_ms)
+{
+    if (leads)
+        peer->led_ms = now_ms;
+    if (peer->patience_ms != 0 && now_ms >= peer->failed_ms + LEADER_HEALTH_HOLD_MS_MAX)
+        peer->patience_ms = 0;
+    if (!unwell || peer->led_ms == 0 || now_ms >= peer->led_ms + LED_LATELY_MS)
+        return;
+    if (peer->patience_ms == 0)
+        peer->patience_ms = LEADER_HEALTH_PATIENCE_MS;
+    else if (now_ms >= peer->failed_ms + LED_LATELY_MS)
+        peer->patience_ms = min_u64(2 * peer->patience_ms, LEADER_HEALTH_HOLD_MS_MAX);
+    peer->failed_ms = now_ms;
+}
+
+static void watch_peer(struct leader_peer *peer, const struct members *members, uint32_t slot,
+                       bool hears, const struct leader_facts *facts)
 {
     bool unwell = has_report(peer, facts) && peer->report.unwell;
-    bool planned = peer_health_seal_request(health, META, facts->now_ms) == PEER_HEALTH_DECLINES;
+    bool planned = peer_health_seal_request(&members->list[slot].health, META, facts->now_ms) ==
+                   PEER_HEALTH_DECLINES;
 
     if (unwell || (hears && peer->received_ms != 0 && !is_reached(peer, facts)))
         put_on_probation(peer, unwell, planned, facts->now_ms);
+    note_failed_leader(peer,
+                       peer->id == facts->meta_leader || peer->id == facts->first_shard_leader ||
+                           !placement_has_one_leader(members),
+                       unwell, facts->now_ms);
 }
 
-/* If the load itself is too much for any leader's link, each new leader becomes unwell in turn. So
- * a node that was unwell does not count as better, although it is fast again as a follower. */
 static uint32_t rate_peer(const struct leader_health *health, const struct leader_peer *peer,
                           bool is_better, const struct leader_facts *facts)
 {
+    uint64_t unwell_for_ms = health->unwell_ms != 0 ? facts->now_ms - health->unwell_ms : 0;
     bool on_probation = facts->now_ms < peer->well_ms;
     uint32_t rating = 0;
 
     if (on_probation || (has_report(peer, facts) && is_worse(&peer->report, &health->own, facts)))
         rating |= PEER_ON_PROBATION;
-    if (is_better && !(on_probation && peer->was_unwell))
+    if (is_better && (!on_probation || unwell_for_ms >= peer->patience_ms))
         rating |= PEER_BETTER;
     return rating;
 }
@@ -198,7 +224,7 @@ void leader_health_assess(struct leader_health *health, struct members *members,
         bool is_better = has_report(peer, facts) && is_worse(&health->own, &peer->report, facts) &&
                          !members_is_arbiter(members, id);
 
-        watch_peer(peer, &members->list[slot].health, hears, facts);
+        watch_peer(peer, members, slot, hears, facts);
         ratings[slot] = rate_peer(health, peer, is_better, facts);
         has_better |= is_better;
         is_slow |= is_better && is_slower(&health->own, &peer->report, facts);
@@ -208,6 +234,8 @@ void leader_health_assess(struct leader_health *health, struct members *members,
     else
         health->strikes -= health->strikes > 0;
     health->own.unwell = health->strikes >= UNWELL_STRIKES;
+    if (!health->own.unwell || health->unwell_ms == 0)
+        health->unwell_ms = health->own.unwell ? facts->now_ms : 0;
     health->own.invites = facts->meta_leader == self && !facts->lacks_broker &&
                           !health->own.unwell && !atomic_load(&members->arbiter);
     ratings[members->self] = health->own.unwell ? PEER_UNWELL | (is_slow ? PEER_SLOW : 0) : 0;
@@ -238,7 +266,7 @@ void leader_health_put_report(const struct leader_report *report, struct bytes *
     bytes_put_u32(out, report->stamp);
     bytes_put_u32(out, report->echo);
     bytes_put_u16(out, report->held_ms);
-    bytes_put_u16(out, report->figure_ms);
+    bytes_put_u16(out, report->cost_ms);
     bytes_put_u8(out, report->unreached);
     bytes_put_u8(
         out, (uint8_t)((report->unwell ? FLAG_UNWELL : 0) | (report->invites ? FLAG_INVITES : 0)));
@@ -252,7 +280,7 @@ enum err leader_health_get_report(struct reader reader, struct leader_report *re
     report.stamp = reader_u32(&reader);
     report.echo = reader_u32(&reader);
     report.held_ms = reader_u16(&reader);
-    report.figure_ms = reader_u16(&reader);
+    report.cost_ms = reader_u16(&reader);
     report.unreached = reader_u8(&reader);
     flags = reader_u8(&reader);
     if (!reader_done(&reader) || flags > (FLAG_UNWELL | FLAG_INVITES) ||

@@ -6,23 +6,26 @@
  * reaches only some nodes keeps its quorum, and slows down or stops the writes of the others. No
  * fixed limit tells such a node from a busy site, so nodes are compared, like their disks.
  *
- * ROUND TRIP  Each report echoes the time of the last one from its receiver. A node's figure is the
- *             moving average of the round trip to its fastest peer, so it is high only if the node
- *             itself or its own link is slow. An overdue report and a stall of this node count too.
+ * COST        Each report echoes the time of the last one from its receiver. A node's cost is what a
+ *             commit would take under it: the moving average of the round trip to the peer that
+ *             completes a quorum. An overdue report and a stall of this node count too.
  * UNREACHED   The number of members whose echoes have stopped for an election timeout.
- * WORSE       A node is worse than another if its figure is a tenth of the election timeout and
- *             eight times the other's. Otherwise it is worse if it reaches fewer members.
+ * WORSE       A node is worse than another if its cost is twice the other's, and a tenth of the
+ *             election timeout more. Otherwise it is worse if it reaches fewer members.
  * UNWELL      A node is unwell once it has been worse than some data node for 2.5 seconds. It then
  *             hands its groups to a better one, and says so in its reports.
  * PROBATION   A node that was silent while others were heard gets no groups until it has been well
  *             for LEADER_HEALTH_HOLD_MS, and one that was unwell for LEADER_HEALTH_UNWELL_HOLD_MS.
  *             Each relapse doubles that time. A planned restart is no relapse.
+ * PATIENCE    Probation only keeps a group from going home. An unwell leader hands over regardless,
+ *             but first waits for LEADER_HEALTH_PATIENCE_MS if that node has itself been unwell
+ *             while it led. Each further such failure doubles that time.
  * GATHERS     The shards of a small site gather on the meta leader, if that invites them and is not
  *             on probation. Otherwise they gather on the leader of the first shard, while its
  *             reports arrive.
  *
  *     report:  u32 the sender's time | u32 echo, or 0 | u16 for how long the echo was held |
- *              u16 figure | u8 unreached | u8 flags: 1 unwell, 2 invites        (all times in ms)
+ *              u16 cost | u8 unreached | u8 flags: 1 unwell, 2 invites        (all times in ms)
  *
  * Owner    Embedded in struct node, and valid when zeroed. It holds no pointers.
  * Thread   One at a time. The results go to peer_health.rating, which any thread may read. These
@@ -38,6 +41,7 @@ enum {
     LEADER_HEALTH_TICK_MS = 100,
     LEADER_HEALTH_HOLD_MS = 3000,
     LEADER_HEALTH_UNWELL_HOLD_MS = 30000,
+    LEADER_HEALTH_PATIENCE_MS = 3000,
     /* The longest probation. A node that has then been well for as long again starts afresh. */
     LEADER_HEALTH_HOLD_MS_MAX = 10 * 60 * 1000,
 };
@@ -45,7 +49,7 @@ enum {
 struct leader_report {
     uint32_t stamp, echo;
     uint16_t held_ms;
-    uint16_t figure_ms;
+    uint16_t cost_ms;
     uint8_t unreached;
     bool unwell;
     bool invites; /* It leads the meta group, and is not looking for a successor. */
@@ -56,18 +60,21 @@ struct leader_peer {
     struct leader_report report; /* The last one; zeroed before the first. */
     uint64_t received_ms;        /* When it was last heard; 0: never. */
     uint32_t round_trip_ms;
-    uint32_t silent;  /* This node's ticks since the last report. */
-    uint32_t missed;  /* Its ticks since the last new echo. */
-    uint64_t well_ms; /* When its probation ends; 0: it never had one. */
-    uint64_t hold_ms; /* The length of that probation. */
-    bool was_unwell;  /* That is one of its reasons. */
+    uint32_t silent;      /* This node's ticks since the last report. */
+    uint32_t missed;      /* Its ticks since the last new echo. */
+    uint64_t well_ms;     /* When its probation ends; 0: it never had one. */
+    uint64_t hold_ms;     /* The length of that probation. */
+    uint64_t led_ms;      /* When it was last seen to lead; 0: never. */
+    uint64_t failed_ms;   /* When it was last unwell as a leader. */
+    uint64_t patience_ms; /* 0: that was never, or long ago. */
 };
 
 struct leader_health {
     struct leader_peer peers[MEMBERS_MAX]; /* By slot. */
     struct leader_report own;              /* Without the fields that depend on the receiver. */
     uint64_t assessed_ms;
-    uint32_t figure_us;
+    uint64_t unwell_ms; /* Since when this node is unwell; 0: it is not. */
+    uint32_t cost_us;
     uint32_t strikes; /* Rises in each tick in which this node is worse, and falls in the others. */
 };
 

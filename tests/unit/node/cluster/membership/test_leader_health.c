@@ -248,7 +248,7 @@ Test(leader_health, a_report_has_these_bytes)
 
     cr_assert_eq(leader_health_get_report(reader_on(golden, 14), &report), ERR_OK);
     cr_assert(report.stamp == 1 && report.echo == 2 && report.held_ms == 3);
-    cr_assert(report.figure_ms == 4 && report.unreached == 5 && report.invites && !report.unwell);
+    cr_assert(report.cost_ms == 4 && report.unreached == 5 && report.invites && !report.unwell);
     leader_health_put_report(&report, &bytes);
     cr_assert(bytes.size == 14 && memcmp(bytes.data, golden, 14) == 0);
     bytes_fini(&bytes);
