@@ -20,6 +20,8 @@
  * MESSAGES   Each message needs its own result. If a batch of them is rejected, and the error does
  *            not say for which rows, its halves are sent instead (batch_halves.h). The first keeps
  *            the batch's number. The second is a new batch, with a timeout of its own.
+ * SLOW LINKS A batch is not sent while its connection has a backlog (session_is_congested()). Its
+ *            timeout begins anew whenever it moves up in the queue, until it is first sent.
  * GIVEN UP   After the client's timeout the caller is told: MILLRACE_UNAVAILABLE for a batch that
  *            is certainly not stored, MILLRACE_TIMEOUT for one that may or may not be. Neither is
  *            stored later (client/common/protocol/write_deadline.h).
@@ -40,6 +42,7 @@ struct batch_sender {
     struct session *session; /* The session on which the batches under way were sent. */
     bool is_relayed;         /* That session is a relay. */
     uint64_t progress_ns;    /* When the last answer came, or the first batch after it was sent. */
+    uint64_t moved_ns;       /* When a batch was last stored, or waited for a link that moved. */
     /* The leader does not answer, so other nodes are believed about who leads. */
     bool leader_suspect;
     uint32_t moves; /* How often batches in flight have changed sessions since one was stored. */
@@ -59,6 +62,8 @@ bool batch_sender_rejects_each(void);
 
 void batch_sender_init(struct batch_sender *sender, uint32_t shard, uint32_t window);
 
+/** Whether it has fewer batches than may be in flight. */
+bool batch_sender_has_room(const struct batch_sender *sender);
 /** Add a batch to be sent. Takes it over. */
 void batch_sender_add(struct io *io, struct batch_sender *sender, struct batch *batch);
 /** Give up the batches whose time is over, and send all that may leave now. */

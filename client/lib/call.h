@@ -5,12 +5,16 @@
  * follows hints, tries another node when a connection closes or the answer is "later", and ends it
  * with an answer or at its deadline.
  *
+ * COMMANDS A call that changes state takes effect at most once, and not after it has ended, unless
+ *          it was canceled (client/common/protocol/command.h). So a call whose node was lost does
+ *          not fail until the copy there has expired.
  * Thread   Filled in by the caller before io_call(), read by it afterwards; in between it is the
  *          I/O thread's, including the callbacks and what `ctx` points to.
  */
 #ifndef CLIENT_LIB_CALL_H
 #define CLIENT_LIB_CALL_H
 
+#include "client/common/protocol/command.h"
 #include "client/lib/continuity.h"
 #include "client/lib/io.h"
 
@@ -24,6 +28,7 @@ struct call {
     bool relays;
     /* It does no harm if the node still executes it later, so it may leave a sick node. */
     bool is_repeatable;
+    bool changes; /* It is part of a statement that changes data. Other commands need no flag. */
     /* Try the leader of `shard` first if it is connected, since other nodes only pass it on. */
     bool prefers_leader;
     uint32_t shard;
@@ -51,6 +56,9 @@ struct call {
     /* The session on which the call was sent; NULL: it is not under way. */
     struct session *session;
     uint64_t request;
+    struct command command;
+    struct command_copy copy; /* The one that is under way. */
+    bool has_failed;          /* It ends with `result` once no copy is live. */
 
     _Atomic bool canceled; /* Relaxed. The caller has given up, and waits only for `done`. */
 

@@ -137,7 +137,10 @@ uint32_t io_shards(struct io *io)
 
 void io_topology(struct io *io, struct message_topology *ret_topology)
 {
-    struct call call = {.type = FRAME_TOPOLOGY, .once = true, .timeout_ns = TOPOLOGY_WAIT_NS};
+    struct call call = {.type = FRAME_TOPOLOGY,
+                        .once = true,
+                        .is_repeatable = true,
+                        .timeout_ns = TOPOLOGY_WAIT_NS};
 
     /* The I/O thread takes the topology before it ends the call. */
     (void)(io_call(io, &call, 1) == ERR_OK);

@@ -307,6 +307,16 @@ static void cut_late_wave(struct rows *rows, uint64_t now_ns)
 
 /* ---- Lingering ----------------------------------------------------------------------------- */
 
+static bool has_lingered(const struct rows *rows, uint32_t at, uint64_t now_ns)
+{
+    const struct rows_options *options = &rows->options;
+    uint64_t due_ns = rows->shards[at].first_ns + options->linger_ns;
+
+    if (count_rows(&rows->shards[at]) == 0 || now_ns < due_ns)
+        return false;
+    return now_ns >= due_ns + options->hold_ns || options->has_room(options->ctx, at);
+}
+
 bool rows_linger(struct rows *rows, uint64_t now_ns)
 {
     bool left;
@@ -318,10 +328,7 @@ bool rows_linger(struct rows *rows, uint64_t now_ns)
     if (rows->has_waves)
         cut_late_wave(rows, now_ns);
     for (uint32_t i = 0; i < rows->options.shards && rows->filled > 0; i++) {
-        struct shard_rows *shard = &rows->shards[i];
-
-        if (count_rows(shard) > 0 && now_ns >= shard->first_ns + rows->options.linger_ns &&
-            cut(rows, i) != ERR_OK)
+        if (has_lingered(rows, i, now_ns) && cut(rows, i) != ERR_OK)
             break; /* There is no memory. The rows stay, and the next tick tries again. */
     }
     left |= rows->filled > 0;

@@ -9,8 +9,10 @@
  * and a batch leaves with its row number `batch_rows`.
  *
  * The caller's thread empties a builder that is full, so blocks are encoded where the rows come
- * from. The I/O thread does so when the oldest row has waited for `linger_ns`. One lock guards the
- * builders. The caller's thread rarely waits for it, since the I/O thread gives up if it is taken.
+ * from. The I/O thread does so when the oldest row has waited for `linger_ns`, but not while the
+ * batch would only join a queue. So batches grow with the time that an acknowledgment takes.
+ *
+ * One lock guards the builders. The caller's thread rarely waits for it, since the I/O thread gives up if it is taken.
  */
 #ifndef CLIENT_LIB_ROWS_H
 #define CLIENT_LIB_ROWS_H
@@ -29,12 +31,16 @@ struct rows_options {
     size_t bytes_max;
     /* Borrowed: for each shard, the generation of its valid series IDs. NULL: that is always 0. */
     const _Atomic uint32_t *generations;
+    uint64_t
+        hold_ns;    /* How much longer than `linger_ns` rows wait while their shard has no room. */
     bool keep_tags; /* Whether to fill in batch.tags. */
     /* Takes over a batch. For each shard, batches come in the order in which they were cut. Called
      * on either thread, under the lock. */
     void (*on_batch)(void *ctx, struct batch *batch);
     /* The first row was added to empty builders, so rows_linger() has to be called again. */
     void (*on_rows)(void *ctx);
+    /* On the I/O thread: whether a batch of this shard would be sent at once. Needs `hold_ns`. */
+    bool (*has_room)(void *ctx, uint32_t shard);
     void *ctx;
 };
 

@@ -12,6 +12,7 @@
  * SILENCE  A node that is frozen or has lost power closes no connection. If a request gets no
  *          response, the session pings, and is *silent* once its patience is over without any
  *          bytes. That may be only a pause or a full link, so it stays open for three more seconds.
+ *          Those begin when the ping has arrived, or the bytes before it have stopped moving.
  * Thread   The I/O thread's.
  */
 #ifndef CLIENT_LIB_SESSION_H
@@ -23,6 +24,7 @@
 
 #include "client/common/protocol/frame.h"
 #include "client/common/protocol/message.h"
+#include "client/common/protocol/write_deadline.h"
 #include "storage/base/buf.h"
 #include "storage/base/bytes.h"
 #include "storage/base/sm.h"
@@ -95,6 +97,8 @@ const char *session_why(const struct session *session);
 bool session_was_denied(const struct session *session);
 /** The feature level of the site, as the node reported it in its last handshake. */
 uint32_t session_site_level(const struct session *session);
+/** The node's clock, as it has told it on this connection. NULL: the node takes no FRAME_COMMAND. */
+struct write_deadline *session_clock(struct session *session);
 /** The era of the site, as the node said in its last greeting. */
 uint32_t session_era(const struct session *session);
 /** The digits of the site's ID in the last greeting that was accepted, or is being checked by
@@ -132,6 +136,11 @@ MUST_CHECK enum err session_send_bytes(struct session *session, struct buf *byte
 /** Bytes that were sent on a session that is ready, and that the other side's TCP has not
  * acknowledged. */
 uint64_t session_unconfirmed(const struct session *session);
+/** Whether more should wait, since the link has not carried as much in the last seconds as is
+ * unconfirmed already. The session is ready. */
+bool session_is_congested(struct session *session, uint64_t now_ns);
+/** When the other side's TCP was last seen to confirm bytes. */
+uint64_t session_moved_ns(const struct session *session);
 /** Bytes received in all of the session's connections, without the overhead of TLS. */
 uint64_t session_received(const struct session *session);
 

@@ -16,6 +16,8 @@
  *                after a gap (ERR_SEQUENCE). Entries of producer 0 are always applied.
  * TAG            From level 6 on, the node that receives a block from a client with a bound tag
  *                writes the tag's hash here. The leader admits only series that have this tag.
+ * COMMAND        Any other entry has the ID of its command there, if it has one
+ *                (client/common/protocol/command.h). The state never depends on it.
  * IN TRANSIT     A block on its way to its leader may have flags and a deadline
  *                (client/common/protocol/write_deadline.h). The leader clears them before it
  *                proposes the block, so they are zeros in every log.
@@ -80,7 +82,7 @@ struct entry_header {
     uint32_t epoch;       /* 24 */
     uint32_t shard;       /* 28: the shard that the sender routed to */
     uint64_t sequence;    /* 32 */
-    uint64_t tag;         /* 40: entry_tag_hash(); 0 = none */
+    uint64_t tag;         /* 40: entry_tag_hash(), or a command's ID; 0 = none */
     uint64_t clock;       /* 48: the ID of the leader's clock; 0 = no deadline */
     uint64_t deadline_ms; /* 56: on that clock */
 };

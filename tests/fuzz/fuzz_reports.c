@@ -49,7 +49,7 @@ static void read_round_trips(const uint8_t *data, size_t size)
     bytes_fini(&again);
     leader_health_receive(&health, &members, 2, &report, facts.now_ms);
     leader_health_assess(&health, &members, &facts);
-    CHECK(health.own.figure_ms <= facts.election_ms);
+    CHECK(health.own.cost_ms <= facts.election_ms);
 }
 
 static void read_cutoffs(const uint8_t *data, size_t size)

@@ -264,7 +264,7 @@ static enum err weigh_batch(struct cli_guard *guard, bool is_last)
 /* Wait until queries see the rows that were released. Their rejections are reported elsewhere. */
 static enum err await_rows(const struct cli_guard *guard)
 {
-    enum millrace_code code = millrace_flush(guard->m, guard->timeout_ms + 1000);
+    enum millrace_code code = millrace_flush(guard->m, UINT32_MAX);
 
     return code == MILLRACE_TIMEOUT || code == MILLRACE_UNAVAILABLE
                ? err_set((enum err)code, "%s", millrace_last_error(guard->m))

@@ -315,7 +315,7 @@ static enum err switch_target(struct store_run *run, const char *target)
 
     if (strcmp(target, run->target) == 0)
         return ERR_OK;
-    code = millrace_flush(run->m, connect.timeout_ms + 1000);
+    code = millrace_flush(run->m, UINT32_MAX);
     millrace_counts(run->m, &counts);
     if (code != MILLRACE_OK && (counts.rows_failed == 0 || is_hopeless(run)))
         return err_set((enum err)code, "%s", millrace_last_error(run->m));
@@ -830,7 +830,7 @@ static void print_counts(struct store_run *run, const struct millrace_counts *co
 static int finish(struct store_run *run, int code)
 {
     const struct cli_store_options *options = run->options;
-    enum millrace_code flushed = millrace_flush(run->m, options->connect.timeout_ms + 1000);
+    enum millrace_code flushed = millrace_flush(run->m, UINT32_MAX);
     struct millrace_counts counts;
 
     millrace_counts(run->m, &counts);

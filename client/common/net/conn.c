@@ -431,3 +431,15 @@ enum conn_now_side conn_now_side(const struct conn *conn)
         return CONN_NOW_THERE;
     return (look.revents & (POLLERR | POLLHUP)) != 0 ? CONN_NOW_GONE : CONN_NOW_SILENT;
 }
+
+uint32_t conn_now_quiet_ms(const struct conn *conn)
+{
+    struct tcp_info info;
+    socklen_t size = sizeof info;
+    uv_os_fd_t fd;
+
+    if (uv_fileno(&conn->handle, &fd) != 0 ||
+        getsockopt(fd, IPPROTO_TCP, TCP_INFO, &info, &size) != 0)
+        return UINT32_MAX;
+    return info.tcpi_last_data_recv;
+}

@@ -93,7 +93,7 @@ enum frame_type {
     FRAME_INFLUXQL_MORE = 66, /* for the next part; empty */
     FRAME_APPLIED = 70,       /* Peers: how far a replica is; u32: the group */
     FRAME_APPLIED_OK = 71,    /* u64: the applied index; u8, 1: seals wait there */
-    FRAME_ORDER = 72,         /* Peers: a ticket, u16: the type of an order, its payload */
+    FRAME_ORDER = 72,         /* Peers of 0.14.0: a ticket, u16: an order's type, its payload */
     FRAME_TICKET = 73,        /* u64 term, u64 number: send the order again with this */
     FRAME_RESOLVE = 74,       /* the name of a database, or "database/policy" (policy.h) */
     FRAME_RESOLVE_OK = 75,    /* its storage name */
@@ -167,6 +167,8 @@ enum frame_type {
     FRAME_SITE_REPORT = 204, /* an uplink's report on its site (fleet_wire.h); no response */
     FRAME_CONTACTS = 206,    /* Peers, a service call: the connected uplinks (fleet_wire.h) */
     FRAME_CONTACTS_OK = 207, /* u64: changes when the leader needs their reports again */
+
+    FRAME_COMMAND = 208, /* a request that changes state (command.h); it gets that one's response */
 };
 
 struct frame_header {

@@ -270,6 +270,15 @@ static void close_gap(struct sender *sender)
     }
 }
 
+struct sender_item *sender_waiting(const struct sender *sender)
+{
+    struct sender_item *item = sender->first;
+
+    while (item != NULL && item->state.now == SENT)
+        item = item->next;
+    return item;
+}
+
 struct sender_item *sender_next(struct sender *sender, uint64_t now)
 {
     struct sender_item *item;
@@ -283,8 +292,7 @@ struct sender_item *sender_next(struct sender *sender, uint64_t now)
         sender->retry_at = 0;
         sm_move(&sender->state, PROBING);
     }
-    for (item = sender->first; item != NULL && item->state.now == SENT; item = item->next)
-        ;
+    item = sender_waiting(sender);
     if (item == NULL)
         return NULL;
     if (item->sequence == 0)

@@ -119,6 +119,9 @@ void sender_add(struct sender *sender, struct sender_item *item);
  * until it returns NULL. */
 struct sender_item *sender_next(struct sender *sender, uint64_t now);
 
+/** The first item that is not in flight, and so the next to be sent. NULL: there is none. */
+struct sender_item *sender_waiting(const struct sender *sender);
+
 /** The sequence for the header of an item that is sent. */
 static inline uint64_t sender_sequence(const struct sender_item *item)
 {

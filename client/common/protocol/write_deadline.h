@@ -42,10 +42,14 @@ struct write_deadline {
 /** Keep the reading of a response, if it has one. `now_ms` must be read after its arrival. */
 void write_deadline_learn(struct write_deadline *deadline, struct leader_time reading,
                           uint64_t now_ms);
+/** A time that the leader's clock has reached when the sender's shows `at_ms`, or had then. */
+uint64_t write_deadline_before(const struct write_deadline *deadline, uint64_t at_ms);
 /** Give a header a deadline that passes before the sender's clock shows `until_ms`. */
 void write_deadline_set(const struct write_deadline *deadline, uint64_t until_ms,
                         struct entry_header *header);
 
+/** A random ID for a clock. */
+uint64_t write_deadline_new_clock(void);
 /** On the leader: whether the block may be admitted now. One without a deadline always may. */
 bool write_deadline_allows(const struct entry_header *header, struct leader_time now);
 

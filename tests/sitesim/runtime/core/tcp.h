@@ -52,7 +52,8 @@ struct tcp_end {
     int error;        /* What the next call reports, once. */
     int64_t reset_ns; /* When a reset arrives, or NEVER. */
     int64_t heard_ns; /* When the peer has last sent or acknowledged something. */
-    int probes;       /* Keepalive probes since then. */
+    int64_t data_ns;  /* When its last bytes arrived. */
+    int probes;       /* Keepalive probes since `heard_ns`. */
 
     size_t consumed, arrived, sent, queued; /* Sequence numbers of its stream. */
     size_t origin;                          /* The number that is at the start of its ring. */

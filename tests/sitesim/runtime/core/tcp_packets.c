@@ -232,6 +232,8 @@ static void deliver_packet(int id, size_t until)
     end->tries = 0;
     peer->is_connected = true;
     peer->has_eof |= has_fin;
+    if (has_bytes)
+        peer->data_ns = simulation->now_ns;
     hear_from_peer(end);
     hear_from_peer(peer);
     scheduler_notify(&peer->waiters);

@@ -264,6 +264,8 @@ static struct tcp_info info_of(const struct tcp_end *end)
         closed_ns += simulation->now_ns - end->window_closed_ns;
     return (struct tcp_info){.tcpi_retransmits = (uint8_t)max_i64(end->tries - 1, 0),
                              .tcpi_probes = (uint8_t)end->probes,
+                             .tcpi_last_data_recv =
+                                 (uint32_t)((simulation->now_ns - end->data_ns) / NS_PER_MS),
                              .tcpi_rtt = (uint32_t)(end->round_trip_ns / NS_PER_US),
                              .tcpi_total_retrans = end->lost_count,
                              .tcpi_bytes_acked = end->arrived,
