@@ -155,7 +155,8 @@ static bool place_parsed(struct messages *messages, struct line_run *run)
         pass_failure_on(messages);
         ingest_reopen(request);
     } else if (err != ERR_OK) {
-        reject(messages, rows->placed++, err, is_transient(err) ? RETRY_MS : 0);
+        reject(messages, rows->placed++, err,
+               is_transient(err) ? max_u32(request->retry_ms, RETRY_MS) : 0);
     } else {
         rows->shards[rows->placed++] = (uint16_t)request->shard;
     }

@@ -12,9 +12,11 @@
  *                sender never has both in flight, so its rows stay in order.
  * SHARES         Rows of several requests share a block. Each request is told once what became of
  *                its share: when the block is answered, refused for good, or given up.
- * GIVEN UP       Requests that have waited for BLOCK_SENDER_GIVE_UP_MS are told that their rows may
- *                or may not be stored. The deadline of their block has passed by then, so it
- *                cannot be stored later (client/common/protocol/write_deadline.h).
+ * GIVEN UP       TIME_LIMIT_REQUEST_MS after the node has read a block's oldest row, its requests
+ *                are told that their rows may or may not be stored. Its deadline has passed by
+ *                then, so it cannot be stored later (client/common/protocol/write_deadline.h).
+ * OVERLOAD       The size of blocks and the bytes in flight follow the shard's responses. What it
+ *                cannot take in time is failed early, or refused at once (throughput.h).
  * SERIES LIMIT   Rows of series that the shard has no room for are taken out of their block and
  *                reported one by one. The rest is sent again
  *                (client/common/protocol/series_limit.h).
@@ -37,6 +39,7 @@
 #include "node/cluster/routing/router.h"
 #include "node/write/ingest/block_due.h"
 #include "node/write/ingest/evicted_keys.h"
+#include "node/write/ingest/throughput.h"
 #include "storage/block/block_builder.h"
 
 struct ingest_request;
@@ -45,7 +48,6 @@ struct block_sender;
 enum {
     BLOCK_SENDER_WINDOW = 4, /* Limit for the blocks in flight. */
     BLOCK_SENDER_CUT_BYTES = 4 * 1024 * 1024,
-    BLOCK_SENDER_GIVE_UP_MS = 10000,
 };
 
 /** The rows that one request has in a block. */
@@ -74,6 +76,9 @@ typedef struct slice (*block_forget_id_cb)(void *ctx, uint64_t cache_tag, uint32
 /** Whether values of the request may have been converted to the types of their fields. */
 typedef bool (*block_converted_cb)(const struct ingest_request *request);
 
+/** When the node read the request's present row. */
+typedef uint64_t (*block_read_cb)(const struct ingest_request *request);
+
 /** A series in the builder. */
 struct block_series {
     uint64_t cache_tag; /* 0: it is from another worker's batch. */
@@ -86,6 +91,7 @@ struct block_batch {
     struct block_sender *origin;
     struct block_builder *builder;
     struct block_pending pending; /* As in the origin, when the batch left. */
+    uint64_t read_ms;             /* Likewise. */
     uint64_t wave_end_ms;
     bool is_prompt;     /* The origin had prompt writers. */
     bool has_converted; /* Its values may have been converted. */
@@ -112,12 +118,17 @@ struct block_sender {
     bool is_fenced;
     struct sender sender; /* Decides when to send the blocks that were cut. */
     struct write_deadline deadline;
+    struct throughput throughput;
+    uint64_t in_flight;   /* Bytes of the blocks that the router has. */
+    uint64_t oldest_ms;   /* No block whose requests still wait was read earlier. */
     uint64_t bytes;       /* Bytes of all blocks that were cut. */
     uint64_t wave_end_ms; /* Until when other shards wait for the last block; 0: it was large. */
 
     /* The rows that are not in a block yet. */
-    uint64_t shrunk_round; /* The round in which the builder last gave its memory back. */
-    uint64_t cut_bytes;    /* A block is cut when the builder has so many. */
+    uint64_t shrunk_round;  /* The round in which the builder last gave its memory back. */
+    uint64_t cut_bytes;     /* A block is cut when the builder has so many. */
+    uint64_t cut_bytes_max; /* Its limit, by the memory. */
+    uint64_t read_ms; /* When the node read the oldest of the rows; UINT64_MAX: there are none. */
     struct block_builder *builder;
     /* Counts blocks. The handle of a series is valid for one of them. */
     uint64_t round;
@@ -152,6 +163,7 @@ struct block_sender {
     block_ids_cb ids;
     block_forget_id_cb forget_id;
     block_converted_cb has_converted;
+    block_read_cb read_ms_of;
     void *ctx; /* The first argument of `ids` and `forget_id`. */
 };
 
@@ -214,6 +226,9 @@ void block_sender_keep_key(struct block_sender *sender, uint64_t cache_tag, stru
 /** To be called before each row that continues no run: cuts the block if it is full, which makes
  * earlier handles void. ERR_DISK_FULL: no rows are taken now; ERR_NO_MEMORY. */
 MUST_CHECK enum err block_sender_make_space(struct block_sender *sender);
+/** Before the first row of a request: whether it may join the queue. ERR_UNAVAILABLE: the shard is
+ * overloaded, and `*ret_retry_ms` is set. */
+MUST_CHECK enum err block_sender_admit(const struct block_sender *sender, uint32_t *ret_retry_ms);
 /** Cut the block now. ERR_NO_MEMORY: the requests in it have been told. */
 enum err block_sender_cut(struct block_sender *sender);
 /** Note that the newest row in the builder, of the series `handle`, is line `line` of `request`.

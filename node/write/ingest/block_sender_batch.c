@@ -62,6 +62,7 @@ bool block_sender_pass(struct block_sender *sender, bool is_prompt)
     sender->batch = (struct block_batch){.origin = sender,
                                          .builder = sender->builder,
                                          .pending = sender->pending,
+                                         .read_ms = sender->read_ms,
                                          .wave_end_ms = sender->wave_end_ms,
                                          .is_prompt = is_prompt,
                                          .has_converted = block_sender_has_converted(sender),
@@ -107,17 +108,20 @@ static enum err append_rows(struct block_sender *sender, const struct block_buil
 
 void block_sender_gather(struct block_sender *sender, struct block_batch *batch)
 {
-    enum err err = block_sender_make_space(sender);
+    uint32_t retry_ms = 1000;
+    enum err err = block_sender_admit(sender, &retry_ms);
 
     THREAD_OWNED(&sender->worker->owner);
     CHECK(sender->gather == NULL);
     CHECK(batch->next == NULL);
     if (err == ERR_OK)
+        err = block_sender_make_space(sender);
+    if (err == ERR_OK)
         err = append_rows(sender, batch->builder);
     if (err != ERR_OK) {
         struct answer response = {0};
 
-        answer_set(&response, err, 0, 1000);
+        answer_set(&response, err, 0, retry_ms);
         block_sender_finish_batches(sender, &batch, &response);
         if (err == ERR_NO_MEMORY) /* The builder may have a part of the batch. */
             block_sender_fail(sender, &response);
@@ -125,6 +129,7 @@ void block_sender_gather(struct block_sender *sender, struct block_batch *batch)
     }
     block_due_add(&sender->pending, batch->pending.since_ms, batch->pending.deadline_ms,
                   batch->pending.patience_ms);
+    sender->read_ms = min_u64(sender->read_ms, batch->read_ms);
     sender->key_bytes += batch->key_bytes;
     batch->next = sender->gathered;
     sender->gathered = batch;

@@ -18,7 +18,7 @@ struct sent_block {
     struct sender_item item; /* First, so that the item has the address of the block. */
     struct block_sender *sender;
     struct buf *entry;            /* Counted. */
-    uint64_t since_ms;            /* When the block's first row came. */
+    uint64_t read_ms;             /* When the node read the block's oldest row. */
     struct block_share *shares;   /* Owned. */
     uint32_t share_count;         /* 0: all requests were told what became of their rows. */
     struct block_batch *gathered; /* The batches of other workers that have rows in it. */
@@ -59,6 +59,8 @@ void block_sender_withdraw(struct sent_block *block, const struct answer *respon
 MUST_CHECK enum err block_sender_reserve_series(struct block_sender *sender);
 /** Whether values in the builder may have been converted. */
 bool block_sender_has_converted(const struct block_sender *sender);
+/** Choose the size of the next block. */
+void block_sender_resize(struct block_sender *sender, uint64_t now_ms);
 /** Drop the rows in the builder; block_sender_fail() settles them first. */
 void block_sender_reset(struct block_sender *sender);
 void block_sender_fail(struct block_sender *sender, const struct answer *response);

@@ -35,6 +35,12 @@ enum err block_sender_series(struct block_sender *sender, const void *key, size_
     return ERR_OK;
 }
 
+void block_sender_resize(struct block_sender *sender, uint64_t now_ms)
+{
+    sender->cut_bytes = min_u64(throughput_block_bytes(&sender->throughput, sender->bytes, now_ms),
+                                sender->cut_bytes_max);
+}
+
 enum err block_sender_make_space(struct block_sender *sender)
 {
     sender->run.rows = 0;
@@ -68,6 +74,7 @@ static void add_share(struct block_sender *sender, struct ingest_request *reques
 {
     if (!block_sender_has_rows(sender))
         sender->pending.since_ms = worker_now_ms();
+    sender->read_ms = min_u64(sender->read_ms, sender->read_ms_of(request));
     sender->shares[sender->share_count++] =
         (struct block_share){.request = request, .shard = sender->shard, .first = line};
 }
@@ -95,6 +102,14 @@ enum err block_sender_row(struct block_sender *sender, struct ingest_request *re
     return ERR_OK;
 }
 
+/* About how many further rows of `count` numbers fill the block. It is at least 1. */
+static uint64_t rows_until_cut(const struct block_sender *sender, uint32_t count)
+{
+    uint64_t bytes = min_u64(block_builder_bytes(sender->builder), sender->cut_bytes);
+
+    return (sender->cut_bytes - bytes) / ((count + UINT64_C(1)) * sizeof(uint64_t)) + 1;
+}
+
 bool block_sender_begin_run(struct block_sender *sender, struct ingest_request *request,
                             uint64_t serial, uint32_t handle, uint32_t id,
                             const struct block_number *numbers, uint32_t count, uint32_t line)
@@ -112,6 +127,7 @@ bool block_sender_begin_run(struct block_sender *sender, struct ingest_request *
         add_share(sender, request, line);
     /* block_sender_make_space() cuts a block one row before its limit. */
     sender->run.rows = min_u32(run.rows, BLOCK_ROWS_MAX - 1 - block_builder_rows(sender->builder));
+    sender->run.rows = (uint32_t)min_u64(sender->run.rows, rows_until_cut(sender, count));
     sender->run.series_end = min_u32(run.series_end, sender->series_capacity);
     sender->run_serial = serial;
     CHECK(block_sender_run_takes(sender, serial, handle));
@@ -141,6 +157,7 @@ void block_sender_reset(struct block_sender *sender)
     sender->share_count = 0;
     sender->shares_timed = 0;
     sender->pending = BLOCK_PENDING_NONE;
+    sender->read_ms = UINT64_MAX;
     sender->series_count = sender->key_bytes = 0;
     bytes_fini(&sender->fresh_rows);
     sender->round++;
@@ -193,7 +210,8 @@ enum err block_sender_cut(struct block_sender *sender)
         block->sender = sender;
         block->round = sender->round;
         block->has_converted = block_sender_has_converted(sender);
-        block->since_ms = sender->pending.since_ms;
+        block->read_ms = sender->read_ms;
+        sender->oldest_ms = min_u64(sender->oldest_ms, block->read_ms);
         block->shares = sender->shares;
         block->share_count = sender->share_count;
         block->fresh_rows = sender->fresh_rows;
@@ -205,6 +223,7 @@ enum err block_sender_cut(struct block_sender *sender)
         sender->shares = NULL;
         sender->share_capacity = 0;
         block_sender_reset(sender);
+        block_sender_resize(sender, worker_now_ms());
     } else {
         struct answer response = {.code = err, .retry_ms = 1000};
 

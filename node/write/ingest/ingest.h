@@ -83,6 +83,8 @@ struct ingest_options {
      * same times. If `time_count` is 0, they get the current time. */
     int64_t first_time_ns;
     uint64_t time_count;
+    /* No row may be stored from this time of worker_now_ms() on. 0: the usual deadlines apply. */
+    uint64_t deadline_ms;
     bool is_stream;    /* The rows are unrelated, so each gets a nanosecond of its own. */
     bool has_encoding; /* Otherwise databases.encoding applies. */
     enum encoding encoding;

@@ -10,6 +10,8 @@
  *
  * WAITING  A row may have to wait for the types of its fields, or for the site's time. The decoder
  *          then stops, and offers the same row again from its `resume`.
+ * DEADLINE Rows can be stored for TIME_LIMIT_REQUEST_MS after the node has read them. A request
+ *          that is still waiting after TIME_LIMIT_DECODE_MS fails.
  * CHECKING While `checking` is set, ingest_put() validates rows without storing them. The decoder
  *          goes through its input twice, and clears the flag in between.
  * Memory   A decoder's state begins with its `struct ingest_request`, and is freed after `done`.
@@ -91,7 +93,11 @@ struct ingest_request {
     void *ctx;
     struct allowance *allowance; /* The client's rate limits; NULL: there are none. */
     uint32_t uncharged_rows;
-    uint64_t began_ns;            /* By clk_now_ns(). */
+    uint64_t read_ms;     /* When the node read the oldest input that is not decoded yet. */
+    uint64_t read_ms_max; /* The latest time that its deadline allows for that. */
+    uint32_t retry_ms;    /* When to retry after an overloaded shard has refused it; 0: none has. */
+    bool is_admitted;     /* A shard's queue has taken its first row. */
+    uint64_t began_ns;    /* By clk_now_ns(). */
     struct writer_timing *writer; /* As in struct ingest_options. */
     uint64_t deadline_ms;         /* Until when its rows may wait for others; 0: they may not. */
     uint32_t patience_ms;         /* That of its writer. */
@@ -105,7 +111,7 @@ struct ingest_request {
     uint32_t database_at;
     struct slice database; /* Points into `database_name`. */
     struct {
-        uint64_t since_ms;  /* When the waiting row was first declared; 0: none waits. */
+        bool is_waiting;    /* A row has been declared, and has no final response yet. */
         uint64_t table;     /* The hash of that row's table key. */
         uint32_t in_flight; /* Counts that row's declaration, and those that were sent ahead. */
         bool met_limit;     /* The names of one of its rows were rejected. */

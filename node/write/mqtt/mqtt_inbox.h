@@ -22,7 +22,7 @@
  *           waits while the node may have missed a change, since an old rule could ignore it.
  * RETRIES   After a transient failure, the inbox waits for its runs, and starts again at `first`.
  *           Messages keep their arrival time and their rules, so their rows replace themselves.
- * FAILURE   The inbox fails after MQTT_INBOX_GIVE_UP_MS without progress, or at once if it lacks a
+ * FAILURE   The inbox fails after TIME_LIMIT_MQTT_RETRY_MS without progress, or at once if it lacks a
  *           permission or a database. It then drops its messages without acknowledging them. A
  *           client's rate limit only delays them. The limit for new series does not apply to a
  *           broker, since one device could then delay all the others.
@@ -35,14 +35,13 @@
 
 #include "client/common/formats/mqtt_packet.h"
 #include "client/common/payload/payload.h"
+#include "client/common/protocol/time_limits.h"
 #include "node/worker/worker.h"
 #include "node/write/ingest/ingest.h"
 #include "node/write/mqtt/mqtt_edge.h"
 #include "node/write/mqtt/mqtt_lookup.h"
 #include "node/write/mqtt/mqtt_stats.h"
 #include "node/write/mqtt/mqtt_tally.h"
-
-enum { MQTT_INBOX_GIVE_UP_MS = 10000 };
 
 struct mqtt_inbox;
 struct mqtt_run;

@@ -292,7 +292,7 @@ Test(block_sender, tells_requests_after_a_time_and_goes_on_with_what_it_sent)
     respond(0, ERR_UNAVAILABLE);
     while (sent_count > 0)
         respond(0, ERR_TIMEOUT);
-    flush_later(BLOCK_SENDER_GIVE_UP_MS + 1);
+    flush_later(TIME_LIMIT_REQUEST_MS + 1);
     for (unsigned i = 0; i < request_count; i++) {
         cr_assert_eq(requests[i].settled, 1);
         cr_assert_neq(requests[i].code, ERR_OK);
@@ -317,7 +317,7 @@ Test(block_sender, tells_requests_after_a_time_that_nobody_answered)
     add_rows(1);
     flush_later(0);
     add_rows(1);
-    flush_later(BLOCK_SENDER_GIVE_UP_MS + 1);
+    flush_later(TIME_LIMIT_REQUEST_MS + 1);
     expect_told(0, ERR_TIMEOUT);
     expect_told(1, ERR_TIMEOUT);
     respond(0, ERR_OK); /* Too late, and told once only. */
@@ -439,9 +439,9 @@ Test(block_sender, no_copy_of_a_block_is_admitted_once_its_requests_have_failed)
     flush_later(100);
     respond(0, ERR_DISK_FULL);
     cr_assert_eq(requests[0].settled, 0);
-    flush_later(BLOCK_SENDER_GIVE_UP_MS - 100);
+    flush_later(TIME_LIMIT_REQUEST_MS - 100);
     expect_told(0, ERR_DISK_FULL);
-    leader.ms += BLOCK_SENDER_GIVE_UP_MS;
+    leader.ms += TIME_LIMIT_REQUEST_MS;
     cr_assert_not(write_deadline_allows(&header, leader));
     expect_sent(0, 1, 1);
     cr_assert_eq(view_of(sent[0]->entry).header.rows, 0);

@@ -147,7 +147,7 @@ Test(ingest_flush, a_block_does_not_overtake_a_batch_that_has_timed_out)
     unsigned early = write_on(1), late;
 
     take_turns();
-    now_ms += BLOCK_SENDER_GIVE_UP_MS + 1;
+    now_ms += TIME_LIMIT_REQUEST_MS + 1;
     take_turns();
     cr_assert_eq(outcomes[early], ERR_TIMEOUT);
     late = write_as(1, 1, NULL);
@@ -272,7 +272,7 @@ Test(ingest_flush, acknowledged_rows_are_stored_once_and_in_the_order_of_their_w
         if (seed_below(&chance, 2) == 0)
             (void)write_as((unsigned)seed_below(&chance, WORKERS),
                            seed_below(&chance, 8) == 0 ? request_count : 0, NULL);
-        now_ms += seed_below(&chance, 100) == 0 ? BLOCK_SENDER_GIVE_UP_MS : 5;
+        now_ms += seed_below(&chance, 100) == 0 ? TIME_LIMIT_REQUEST_MS : 5;
         take_turn((unsigned)seed_below(&chance, WORKERS));
         if (sent_count > 0 && seed_below(&chance, 3) == 0)
             store_in_order();

@@ -128,7 +128,7 @@ Test(mqtt_lookup, a_busy_shard_delays_a_row_but_does_not_block_it)
 {
     publish(0, "t", "{\"ts\":1799999000,\"x\":1}");
     end_query(&queries[0], ERR_BUSY);
-    retry_after(MQTT_INBOX_GIVE_UP_MS / 2);
+    retry_after(TIME_LIMIT_MQTT_RETRY_MS / 2);
     end_query(&queries[1], ERR_UNAVAILABLE);
     retry_after(100);
     cr_assert(query_count == 3 && rows() == 0);

@@ -392,13 +392,13 @@ Test(mqtt_session, a_silent_shard_closes_once_all_messages_in_flight_have_timed_
     answer_at_once = true;
     connect_device();
     publish("a", "t v=0i");
-    pass(MQTT_INBOX_GIVE_UP_MS / 2);
+    pass(TIME_LIMIT_MQTT_RETRY_MS / 2);
     publish("a", "t v=1i");
     expect_silence();
-    pass(MQTT_INBOX_GIVE_UP_MS / 2 + 100);
+    pass(TIME_LIMIT_MQTT_RETRY_MS / 2 + 100);
     pass(0);
     expect_silence();
-    pass(MQTT_INBOX_GIVE_UP_MS / 2);
+    pass(TIME_LIMIT_MQTT_RETRY_MS / 2);
     pass(0);
     expect_disconnect(MQTT_BUSY, "2 messages were not acknowledged");
     while (sent_count > 0)
@@ -687,7 +687,7 @@ Test(mqtt_session, a_rate_limit_delays_messages_and_never_closes, .init = start)
         allowance_charge(allowance, rate, 1000000, clk_now_ns());
         publish("a", "t v=0i");
         for (unsigned i = 0; i < 5; i++) {
-            pass(MQTT_INBOX_GIVE_UP_MS);
+            pass(TIME_LIMIT_MQTT_RETRY_MS);
             respond();
         }
         expect_silence();

@@ -132,7 +132,7 @@ Test(mqtt_will, it_outlasts_an_outage_but_needs_its_permission, .init = start, .
     disconnect("late", new_will("t v=0i", 0, 0), ACCESS_TRUSTED);
     node.disk_state.full = true;
     for (unsigned i = 0; i < 5; i++)
-        pass(MQTT_INBOX_GIVE_UP_MS);
+        pass(TIME_LIMIT_MQTT_RETRY_MS);
     cr_assert(stored_rows == 0 && metric_sum(METRIC_MQTT_WILLS_LOST) == 1);
     cr_assert_not(mqtt_trouble_is_blocked(), "no client waits for a will");
     node.disk_state.full = false;

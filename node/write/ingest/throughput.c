@@ -1,0 +1,96 @@
+#include "node/write/ingest/throughput.h"
+
+#include "storage/base/integers.h"
+
+enum {
+    /* A quicker response mostly measures a round trip and a sync, and so does a smaller block. */
+    SLOW_MS = 250,
+    SLOW_BYTES = 4096,
+    BLOCKS_PER_WINDOW = 4,
+    BLOCK_BYTES_MIN = 2048,
+    EXTRAPOLATION_MAX = 8, /* A response says nothing about a block that is much larger. */
+};
+
+static bool is_overloaded(const struct throughput *throughput, uint64_t now_ms)
+{
+    return now_ms < throughput->overloaded_until_ms;
+}
+
+static uint64_t window_of(const struct throughput *throughput, uint64_t now_ms)
+{
+    if (is_overloaded(throughput, now_ms))
+        return throughput->window;
+    return max_u64(now_ms < throughput->window_ms + THROUGHPUT_VALID_MS ? throughput->window : 0,
+                   THROUGHPUT_FIRST_BYTES);
+}
+
+void throughput_note(struct throughput *throughput, struct throughput_mark mark, uint64_t bytes,
+                     uint64_t now_ms)
+{
+    struct throughput_sample *samples = throughput->samples;
+    uint64_t took_ms = max_u64(now_ms - mark.sent_ms, 1), window;
+    bool is_slow, was_full;
+
+    throughput->done_bytes += bytes;
+    bytes = throughput->done_bytes - mark.done_bytes; /* It has waited for those before it. */
+    is_slow = took_ms >= SLOW_MS && bytes >= SLOW_BYTES;
+    was_full = bytes >= window_of(throughput, now_ms) / 2;
+    window = min_u64(bytes * THROUGHPUT_TARGET_MS / took_ms, bytes * THROUGHPUT_GROWTH_MAX);
+    if (is_slow || window >= window_of(throughput, now_ms) / 2) {
+        throughput->window = is_slow ? window : max_u64(window, window_of(throughput, now_ms));
+        throughput->window_ms = now_ms;
+    }
+    /* One stall delays all blocks that are in flight, so those count as one response. */
+    if (now_ms > throughput->sampled_ms + TIME_LIMIT_REQUEST_MS + took_ms)
+        samples[1] = (struct throughput_sample){0};
+    else if (now_ms >= throughput->sampled_ms + SLOW_MS / 4 ||
+             mark.sent_ms >= throughput->sampled_ms)
+        samples[1] = samples[0];
+    samples[0] = (struct throughput_sample){bytes, is_slow ? bytes * 1000 / took_ms : 0, took_ms};
+    throughput->sampled_ms = now_ms;
+    if (was_full && samples[0].bytes_per_s != 0 && samples[1].bytes_per_s != 0 &&
+        min_u64(samples[0].took_ms, samples[1].took_ms) >= THROUGHPUT_TARGET_MS / 2)
+        throughput->overloaded_until_ms = now_ms + THROUGHPUT_VALID_MS / 2;
+}
+
+uint64_t throughput_block_bytes(const struct throughput *throughput, uint64_t queued,
+                                uint64_t now_ms)
+{
+    uint64_t share = window_of(throughput, now_ms) / BLOCKS_PER_WINDOW;
+
+    if (is_overloaded(throughput, now_ms))
+        return max_u64(share, BLOCK_BYTES_MIN);
+    return max_u64(max_u64(share, THROUGHPUT_FIRST_BYTES), queued);
+}
+
+static bool is_too_late(const struct throughput *throughput, uint64_t bytes, uint64_t deadline_ms,
+                        uint64_t now_ms)
+{
+    const struct throughput_sample *samples = throughput->samples;
+    uint64_t takes_ms;
+
+    if (samples[0].bytes_per_s == 0 || samples[1].bytes_per_s == 0 ||
+        now_ms > throughput->sampled_ms + TIME_LIMIT_REQUEST_MS ||
+        (bytes > EXTRAPOLATION_MAX * samples[0].bytes && !is_overloaded(throughput, now_ms)))
+        return false;
+    takes_ms = bytes * 1000 / max_u64(samples[0].bytes_per_s, samples[1].bytes_per_s);
+    return now_ms + takes_ms + takes_ms / 4 >= deadline_ms;
+}
+
+enum throughput_verdict throughput_judge(struct throughput *throughput, uint64_t in_flight,
+                                         uint64_t bytes, uint64_t deadline_ms, uint64_t now_ms)
+{
+    if (in_flight > 0 && in_flight + bytes > window_of(throughput, now_ms))
+        return THROUGHPUT_WAIT;
+    if (!is_too_late(throughput, in_flight + bytes, deadline_ms, now_ms))
+        return THROUGHPUT_SEND;
+    throughput->overloaded_until_ms = now_ms + THROUGHPUT_VALID_MS / 2;
+    return THROUGHPUT_TOO_LATE;
+}
+
+uint64_t throughput_queue_ms(const struct throughput *throughput, uint64_t queued, uint64_t now_ms)
+{
+    if (!is_overloaded(throughput, now_ms))
+        return 0;
+    return queued * THROUGHPUT_TARGET_MS / max_u64(throughput->window, 1);
+}
