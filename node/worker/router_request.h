@@ -19,6 +19,7 @@
 #include <stdio.h>
 
 #include "client/common/protocol/access.h"
+#include "client/common/protocol/command.h"
 #include "client/common/protocol/fetch.h"
 #include "client/common/protocol/write_deadline.h"
 #include "storage/base/bytes.h"
@@ -60,10 +61,14 @@ struct route {
     struct worker *origin; /* The asker's worker, where done() is called. */
     void (*done)(struct route *route);
     struct answer answer;
+    /* When the request ends with ERR_TIMEOUT, wherever it waits (worker_now_ms()). The router sets
+     * it, but keeps an earlier one of a declaration. Only a write that is served here has none,
+     * since its sender gives up by itself. */
+    uint64_t expires_ms;
     /* Set by the router while another node has the request: */
-    uint64_t peer;       /* That node's server id; 0: the request did not leave this node. */
-    uint64_t number;     /* The frame's request number, by which the answer finds its request. */
-    uint64_t expires_ms; /* When the request ends with ERR_TIMEOUT (worker_now_ms()). */
+    uint64_t peer;     /* That node's server id; 0: the request did not leave this node. */
+    uint64_t number;   /* The frame's request number, by which the answer finds its request. */
+    bool has_response; /* `answer` is that node's. */
 };
 
 /** Store one block of rows. */
@@ -104,11 +109,24 @@ struct declare_request {
     struct declare_request *next;
 };
 
-/** What FRAME_ORDER has before an order (node/cluster/replica/replica_command.c). */
+/** What a node of 0.14.0 sends before an order (node/cluster/replica/replica_command.c). */
 struct order_ticket {
     uint64_t term, number;
     bool shown;   /* The order came in such a frame. */
     bool renewed; /* The result: it was not taken, and its answer is a FRAME_TICKET. */
+};
+
+struct order_request;
+
+/** The state of a command's sender; for node/cluster/routing/router_command.c alone. */
+struct order_sending {
+    void (*send)(struct worker *worker, struct order_request *request);
+    void (*done)(struct route *route); /* The asker's. */
+    struct write_deadline clock;
+    uint64_t clock_server;    /* The node whose clock that is. */
+    uint64_t began_ms;        /* When the latest copy was made. */
+    struct command_copy copy; /* That one, if it has left this node. */
+    bool has_doubted;         /* One of this sender's copies may have taken effect. */
 };
 
 /** What an operator wants in a group's log: in that of the meta group a change to databases
@@ -124,6 +142,12 @@ struct order_request {
     bool local_only;      /* Answer ERR_NOT_LEADER instead of asking the node that leads. */
     struct bytes answer;  /* Owned. The result: the payload of the answer's frame. */
     struct order_ticket ticket;
+    /* router_order() makes one for a request that needs it. An asker may bring its own, with a
+     * deadline of its choice, and keep it for a retry. */
+    struct command command;
+    uint64_t clock; /* The leader's clock that another node has set its times by; 0: none has. */
+    struct order_sending sending;
+    bool is_remembered; /* The result: the command's ID is in the leader's history. */
     /* The group's, while the request waits in it. */
     uint64_t wait_index; /* The request ends when this log entry is applied. */
     uint64_t due_ms;     /* When an order of the meta group that is applied is answered. */
@@ -175,6 +199,13 @@ void router_answer(struct worker *worker, struct route *route);
 /** Give a request back with an error, whose text is this thread's err_detail(). */
 void router_fail(struct worker *worker, struct route *route, enum err code, uint32_t retry_ms);
 
+/** Give a request back that has waited for its entry until it expired. */
+void router_fail_uncommitted(struct worker *worker, struct route *route);
+/** Do that with each expired order of a list that waits for an entry after `applied`. `end` is the
+ * list's last link, and is updated; NULL: the list keeps none. */
+void router_expire_orders(struct worker *worker, struct order_request **list,
+                          struct order_request ***end, uint64_t applied, uint64_t now_ms);
+
 /** Put the types that a declaration has decided into this worker's copy of the schema.
  * ERR_UNAVAILABLE: the answer does not fit the question; ERR_LIMIT, ERR_NO_MEMORY. */
 MUST_CHECK enum err router_learn_types(struct worker *worker,
@@ -184,7 +215,7 @@ void router_encode_types(const struct declare_request *request, struct bytes *ou
 
 /** Fill in group and message of an order from a frame's payload, and the type of its answer.
  * ERR_INVALID: a delete that makes no sense. */
-MUST_CHECK enum err router_read_order(uint16_t frame, const struct buf *payload,
+MUST_CHECK enum err router_read_order(uint16_t frame, struct slice payload,
                                       struct order_request *request, uint16_t *ret_answer);
 
 /** Free what a request owns, and the request. */
@@ -206,7 +237,8 @@ struct router_slot {
 struct router {
     struct router_slot *slots; /* Owned. */
     uint32_t count;
-    uint32_t free; /* The first free slot; `count`: there is none. */
+    uint32_t free;                  /* The first free slot; `count`: there is none. */
+    struct order_request *commands; /* Those that are sent again at the next tick. */
 };
 
 #endif

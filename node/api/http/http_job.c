@@ -13,7 +13,9 @@
 #include <stdio.h>
 
 #include "client/common/net/conn.h"
+#include "client/common/protocol/time_limits.h"
 #include "node/api/http/http_internal.h"
+#include "storage/base/clk.h"
 
 /* A faster response is never split by a probe, even if the client has stopped sending. */
 enum { PROBE_AFTER_MS = 300 };
@@ -62,6 +64,19 @@ static void probe_client(struct http_conn *conn)
         bytes_put_text(&conn->out, own->streams ? "0" : "H");
         send_out(conn);
     }
+}
+
+/* A client that sends no more may have timed out while this node was frozen, or may still read. So
+ * its request counts from its arrival. */
+static uint64_t awaited_until_ms(void *ctx)
+{
+    const struct http_conn *conn = ctx;
+    enum conn_now_side side = conn_now_side(&conn->conn);
+    uint32_t quiet_ms = side == CONN_NOW_SILENT ? conn_now_quiet_ms(&conn->conn) : 0;
+
+    if (side == CONN_NOW_GONE || quiet_ms >= TIME_LIMIT_REQUEST_MS)
+        return 0;
+    return clk_boot_ns() / NS_PER_MS + TIME_LIMIT_REQUEST_MS - quiet_ms;
 }
 
 static void stream(struct http_conn *conn, const struct job_piece *piece)
@@ -136,6 +151,7 @@ void http_job_start(struct http_conn *conn, struct job *job, const struct http_j
         .consistency = reply->consistency,
         .timeout_ms = reply->timeout_ms,
         .wake = pump,
+        .awaited_until_ms = awaited_until_ms,
         .ctx = conn,
     };
     enum err err = handlers->site->task_new(handlers->ctx, &with, &own->task);

@@ -14,11 +14,11 @@
 
 #include "node/api/ports/native_internal.h"
 
-typedef void (*native_audit_handler)(struct native_conn *conn, const struct frame_header *header,
+typedef void (*native_audit_handler)(struct native_conn *conn, const struct native_frame *header,
                                      struct buf *payload);
 
 /** Pass a request to its handler: at once, or when its entry is safe. */
-void native_audit_serve(struct native_conn *conn, const struct frame_header *header,
+void native_audit_serve(struct native_conn *conn, const struct native_frame *header,
                         struct buf *payload, native_audit_handler handler);
 /** An error is being sent. If that is for the request whose handler runs, it is its outcome. */
 void native_audit_refused(struct native_conn *conn, uint64_t number, const struct answer *result);

@@ -16,7 +16,7 @@
 struct screening {
     struct native_conn *conn;
     struct worker *origin;
-    struct frame_header header;
+    struct native_frame header;
     struct buf *payload; /* Counted. */
     struct in6_addr source;
     struct err_note result;
@@ -67,7 +67,7 @@ static enum err check(const struct native_conn *conn, const struct buf *payload)
     return ERR_OK;
 }
 
-void native_join_serve(struct native_conn *conn, const struct frame_header *header,
+void native_join_serve(struct native_conn *conn, const struct native_frame *header,
                        struct buf *payload)
 {
     struct worker *worker = conn->server->worker;

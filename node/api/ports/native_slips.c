@@ -19,7 +19,7 @@ enum {
 
 struct held {
     struct held *next;
-    struct frame_header header;
+    struct native_frame header;
     struct buf *payload; /* One reference. */
     native_audit_handler handler;
     struct native_audited *audited; /* Owned, or NULL. */
@@ -199,7 +199,7 @@ static bool hold(struct native_conn *conn, struct held wanted,
     return true;
 }
 
-bool native_slips_hold_query(struct native_conn *conn, const struct frame_header *header,
+bool native_slips_hold_query(struct native_conn *conn, const struct native_frame *header,
                              struct buf *payload, const struct query *query,
                              native_audit_handler handler)
 {
@@ -274,7 +274,7 @@ static enum err describe(const struct tombstone *tombstone, struct bytes *texts,
     return ERR_OK;
 }
 
-void native_slips_delete(struct native_conn *conn, const struct frame_header *header,
+void native_slips_delete(struct native_conn *conn, const struct native_frame *header,
                          struct buf *payload)
 {
     struct held held = {.header = *header, .payload = payload, .handler = native_slips_delete};

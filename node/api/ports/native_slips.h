@@ -20,11 +20,11 @@
 
 /** Whether a query, whose database is resolved, has been taken over. It is then either refused, or
  * passed to `handler` later, during which this returns false. */
-bool native_slips_hold_query(struct native_conn *conn, const struct frame_header *header,
+bool native_slips_hold_query(struct native_conn *conn, const struct native_frame *header,
                              struct buf *payload, const struct query *query,
                              native_audit_handler handler);
 /** Serve DELETE. */
-void native_slips_delete(struct native_conn *conn, const struct frame_header *header,
+void native_slips_delete(struct native_conn *conn, const struct native_frame *header,
                          struct buf *payload);
 /** The connection is gone: drop its waiting requests. The caller must count as a request. */
 void native_slips_end(struct native_conn *conn);

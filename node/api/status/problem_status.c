@@ -6,6 +6,7 @@
 
 #include "client/common/monitoring/problem_health.h"
 #include "client/common/protocol/level.h"
+#include "client/common/protocol/time_limits.h"
 #include "node/api/status/problem_flow.h"
 
 enum {
@@ -16,7 +17,6 @@ enum {
     RETENTION_LATE_MAX_S = 600,
     REPAIR_MAX_S = 60,       /* By then, an intact replica has replaced a corrupt file. */
     REMOVED_SHOWN_S = 86400, /* A nightly cleanup job stays listed until it is corrected. */
-    COMMIT_WAIT_MAX_S = 15,  /* A write fails after 10 s. */
     CUT_FOUND_S = 8,         /* By then, the reports show whether a link is cut. */
     TEXT_SIZE = 200,
 };
@@ -360,7 +360,7 @@ static void add_commits(json_t *list, const struct status_facts *facts)
               "a majority must store each write; check the disks and links in this list");
 
     problem.is_critical = true;
-    if (facts->rates.commit_wait_s >= COMMIT_WAIT_MAX_S && !facts->disk.site_is_full)
+    if (facts->rates.commit_wait_s >= TIME_LIMIT_STALL_MS / 1000 && !facts->disk.site_is_full)
         (void)problem_add(list, problem,
                           "they fail, since a group that this node leads has been unable to commit "
                           "for %" PRIu32 " s",

@@ -41,10 +41,6 @@ struct meta;
 struct node;
 struct replica;
 
-/* The other nodes apply a decision with the leader's next heartbeat. So an order is answered
- * this much later, and its sender then finds the change on every node. */
-enum { META_SPREAD_MS = 200 };
-
 /** For replica_new(). */
 extern const struct replica_ops meta_replica_ops;
 

@@ -8,11 +8,12 @@
  */
 #include <string.h>
 
+#include "client/common/protocol/time_limits.h"
 #include "node/cluster/meta/meta_internal.h"
 #include "storage/base/check.h"
 
 enum err meta_propose(struct meta *meta, enum entry_kind kind, const struct bytes *body,
-                      uint64_t *ret_index)
+                      struct order_request *request, uint64_t *ret_index)
 {
     size_t size = sizeof(struct entry_header) + body->size;
     struct buf *entry;
@@ -23,8 +24,11 @@ enum err meta_propose(struct meta *meta, enum entry_kind kind, const struct byte
     entry = entry_new((struct entry_header){.kind = (uint8_t)kind}, body);
     if (entry == NULL)
         return err_set(ERR_NO_MEMORY, "an entry of %zu bytes for the meta group", size);
-    err = replica_propose(meta->replica, entry, ret_index);
+    err = request != NULL ? replica_propose_command(meta->replica, request, &entry)
+                          : replica_propose(meta->replica, entry, ret_index);
     buf_unref(entry);
+    if (err == ERR_OK && request != NULL && ret_index != NULL)
+        *ret_index = request->wait_index;
     return err;
 }
 
@@ -70,9 +74,17 @@ struct order_request *meta_order_applied(struct meta *meta, uint64_t index)
     return request;
 }
 
+void meta_order_reject(struct meta *meta, struct order_request *request, enum err err)
+{
+    CHECK(err != ERR_OK);
+    meta->replica->entry_is_void = true;
+    if (request != NULL)
+        meta_order_end(meta, request, err);
+}
+
 void meta_order_done(struct meta *meta, struct order_request *request)
 {
-    request->due_ms = worker_now_ms() + META_SPREAD_MS;
+    request->due_ms = worker_now_ms() + TIME_LIMIT_SPREAD_MS;
     request->next = NULL;
     *meta->decided_end = request;
     meta->decided_end = &request->next;
@@ -96,11 +108,9 @@ void meta_lose_orders(struct meta *meta)
         struct order_request *request = meta->orders;
 
         meta->orders = request->next;
-        meta_order_end(
-            meta, request,
-            err_set(ERR_UNAVAILABLE,
-                    "the meta group's leader changed, so the change may or may not have "
-                    "been applied; check millrace db list, role list, cluster nodes and status"));
+        meta_order_end(meta, request,
+                       err_set(ERR_UNAVAILABLE,
+                               "the meta group's leader changed before the change was committed"));
     }
     meta->orders_end = &meta->orders;
 }

@@ -29,6 +29,7 @@
 #define NODE_CLUSTER_REPLICA_REPLICA_H
 
 #include "node/cluster/membership/move.h"
+#include "node/cluster/replica/command_history.h"
 #include "node/cluster/replica/replica_age.h"
 #include "node/worker/router_request.h"
 #include "node/worker/worker.h"
@@ -157,7 +158,10 @@ struct replica {
     struct replica_age age;
     struct replica_read *reads; /* Owned. Reads that wait for a quorum to confirm the leader. */
     uint64_t read_token;        /* The token of the latest read. */
-    uint64_t token_issued, token_accepted; /* The fencing tokens between the two are valid. */
+    uint64_t clock; /* The ID of its clock for deadlines, which changes when it ceases to lead. */
+    struct command_history history;
+    bool entry_is_void; /* Set by ops->apply(): the entry was rejected, and has changed nothing. */
+    uint64_t ticket_issued, ticket_accepted; /* The tickets between the two are valid. */
     uint64_t left_ms;  /* When this leader last tried to hand over, except to rebalance. */
     uint64_t left_for; /* The node that it last tried to hand over to for a move; 0: none. */
     struct replica_tasks tasks;
@@ -270,12 +274,15 @@ bool replica_hand_over(struct replica *replica);
 
 /* ---- For the router ------------------------------------------------------------------------- */
 
-/** Whether a command can remove rows or types, and so needs a fencing token. Any thread. */
-bool replica_needs_token(const struct order_request *request);
-/** Check a command's fencing token. If this returns true, the command must be proposed at once or
- * never. Otherwise the request has been completed, with a new token, or with an error if this node
- * does not lead. */
-bool replica_admit_token(struct replica *replica, struct order_request *request);
+/** Whether a node of 0.14.0 puts a command of this type into a FRAME_ORDER. Any thread. */
+static inline bool replica_takes_ticket(uint16_t frame)
+{
+    return frame == FRAME_DATABASE || frame == FRAME_DELETE || frame == FRAME_FORGET ||
+           frame == FRAME_CHANGE;
+}
+/** Check a command before its state machine gets it. False: the request has ended, because this node
+ * does not lead, the command is late, or an earlier copy of it is or may be in the log. */
+bool replica_admit_command(struct replica *replica, struct order_request *request);
 /** Respond to FRAME_APPLIED, whichever node leads. ERR_UNAVAILABLE: the group has not started. */
 void replica_serve_applied(struct replica *replica, struct order_request *request);
 /** Respond to a node that rejoins: with the group's state, or a piece of its snapshot. */
@@ -301,6 +308,11 @@ bool replica_can_propose(const struct replica *replica, struct answer *ret_answe
  * old_level_check(). */
 MUST_CHECK enum err replica_propose(struct replica *replica, struct buf *entry,
                                     uint64_t *ret_index);
+/** The same for the entry of an order, whose `wait_index` is set. The entry gets the ID of its
+ * command, so `*entry` is replaced if it is shared. Further errors: ERR_BUSY, ERR_TIMEOUT and
+ * ERR_INVALID, for the reasons of replica_admit_command(). */
+MUST_CHECK enum err replica_propose_command(struct replica *replica, struct order_request *request,
+                                            struct buf **entry);
 
 /** Have a quorum confirm that this node leads. done() is called exactly once, possibly before this
  * returns, unless the result is ERR_NO_MEMORY. */

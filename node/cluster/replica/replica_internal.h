@@ -7,11 +7,12 @@
  *    replica_verify.c      has the replicas that stay verified before one is removed
  *    replica_lifecycle.c   starts, closes and drops the replica
  *    replica_arbiter.c     the state machine of a shard on an arbiter
- *    replica_command.c     fencing tokens, and reports of progress
+ *    replica_command.c     admits commands, and reports progress
  *    replica_log.c         releases the log, and corrupt files of it in particular
  *    replica_rejoin.c      groups that rejoin, on this node and on others
  *    replica_hand_over.c   transfers leadership
  *    replica.c             proposals, reads and changes of the leader
+ *    command_history.c     the commands that the group has executed lately
  *    replica_age.c         how stale the replica may be
  *
  * Thread   The replica's worker.
@@ -43,6 +44,11 @@ void replica_leader_changed(struct replica *replica, bool leading);
 /* ---- replica_arbiter.c ---------------------------------------------------------------------- */
 
 extern const struct replica_ops replica_arbiter_ops;
+
+/* ---- replica_command.c ---------------------------------------------------------------------- */
+
+/** The state machine has applied an entry, which may be NULL. Remember its command. */
+void replica_note_command(struct replica *replica, const struct buf *entry);
 
 /* ---- replica_hand_over.c -------------------------------------------------------------------- */
 

@@ -85,11 +85,12 @@ static enum err io_apply(void *ctx, struct group *group, uint64_t index, uint64_
     /* The state machine acknowledges whatever it applies. */
     DCHECK(is_committed_and_durable(group, index));
     DCHECK(index == replica_progress(replica).applied + 1);
-    if (replica->startup.done)
-        return replica->ops->apply(replica->machine, index, payload);
-    begin_ns = clk_now_ns();
+    begin_ns = replica->startup.done ? 0 : clk_now_ns();
     err = replica->ops->apply(replica->machine, index, payload);
-    replica->startup.apply_ns += clk_now_ns() - begin_ns;
+    if (begin_ns != 0)
+        replica->startup.apply_ns += clk_now_ns() - begin_ns;
+    if (err == ERR_OK)
+        replica_note_command(replica, payload);
     return err;
 }
 
@@ -219,6 +220,7 @@ enum err replica_new(struct worker *worker, uint32_t number, const struct replic
         return err_set(ERR_NO_MEMORY, "group %u", number);
     replica->worker = worker;
     replica->number = number;
+    replica->clock = write_deadline_new_clock();
     replica->ops = node_is_arbiter_of(node, number) ? &replica_arbiter_ops : ops;
     replica->phase = rejoin_is_staging(node->rejoin, number) ? REPLICA_STOPPED : REPLICA_RUNNING;
     name_founders(node, &options);
@@ -243,6 +245,7 @@ void replica_free(struct replica *replica)
     if (replica->machine != NULL)
         replica->ops->close(replica->machine);
     bytes_fini(&replica->offer.bytes);
+    command_history_reset(&replica->history, 0);
     free(replica);
 }
 

@@ -349,5 +349,6 @@ enum err replica_begin(struct replica *replica, uint64_t applied)
         applied = replica_progress(replica).applied;
     if (err == ERR_OK)
         err = skip_first_entry(replica, &applied);
+    command_history_reset(&replica->history, worker_now_ms());
     return err == ERR_OK ? group_start(replica->group, applied) : err;
 }

@@ -20,7 +20,7 @@ static void check_invariants(const struct replica *replica, const struct group_s
     DCHECK(leads || replica->last_proposed == 0);
     DCHECK(leads || replica->reads == NULL);
     DCHECK(replica->last_proposed <= state->last);
-    DCHECK(replica->token_accepted <= replica->token_issued);
+    DCHECK(replica->ticket_accepted <= replica->ticket_issued);
     if (!runs)
         return;
     DCHECK(replica_progress(replica).applied == state->applied);

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "client/common/protocol/message.h"
+#include "client/common/protocol/time_limits.h"
 #include "node/cluster/membership/placement.h"
 #include "node/cluster/routing/router.h"
 #include "node/worker/memory.h"
@@ -14,8 +15,7 @@
 #include "storage/block/series_selector.h"
 
 enum {
-    COMMAND_TIMEOUT_MS = 60 * 1000, /* How long a command is retried. */
-    BEHIND_MS = 3000,               /* How long to wait for a replica to apply it. */
+    BEHIND_MS = 3000, /* How long to wait for a replica to apply it. */
     RETRY_MS = 100,
     POLL_MS = 5,
     LEGS = 32, /* The most commands in flight at once. */
@@ -35,7 +35,7 @@ enum { IDLE, PROPOSING, MEASURING, SPREADING, STATES };
 static const struct sm_state states[STATES] = {
     [IDLE] = {"idle", SM_TO(PROPOSING)},
     [PROPOSING] = {"ordering", SM_TO(MEASURING) | SM_TO(IDLE)},
-    [MEASURING] = {"measuring", SM_TO(SPREADING) | SM_TO(PROPOSING) | SM_TO(IDLE)},
+    [MEASURING] = {"measuring", SM_TO(SPREADING) | SM_TO(IDLE)},
     [SPREADING] = {"spreading", SM_TO(IDLE)},
 };
 
@@ -44,21 +44,22 @@ struct leg {
     struct order_request request;
     struct erase *erase;
     struct sm sm;
-    bool out;          /* The router has the request. */
-    uint32_t item;     /* The shard, or which of the forget_count() types the command frees. */
-    uint64_t replica;  /* The server that is awaited. */
-    uint64_t leader;   /* The server that has executed the command. */
-    uint64_t index;    /* The command is in the log at or before this index. */
-    uint64_t due_ms;   /* When the next request may be sent. */
-    uint64_t until_ms; /* When to stop retrying the command, or waiting for the replica. */
+    struct command command; /* It keeps its ID through all retries. */
+    bool out;               /* The router has the request. */
+    uint32_t item;          /* The shard, or which of the forget_count() types the command frees. */
+    uint64_t replica;       /* The server that is awaited. */
+    uint64_t leader;        /* The server that has executed the command; 0: whichever leads now. */
+    uint64_t index;         /* The command is in the log at or before this index. */
+    uint64_t due_ms;        /* When the next request may be sent. */
+    uint64_t until_ms;      /* When to stop retrying the command, or waiting for the replica. */
 };
 
 struct erase {
     struct worker *worker;
     uv_timer_t timer;
-    erase_done_cb done; /* NULL: nobody waits. */
-    void *ctx;
-    uint64_t counted; /* Bytes that are charged to the memory budget. */
+    struct erase_caller caller; /* Zeroed when nobody waits. */
+    uint64_t deadline_ms;       /* The latest one that the caller has named. */
+    uint64_t counted;           /* Bytes that are charged to the memory budget. */
     enum round round;
     uint32_t begun;          /* The number of commands that were started in this round. */
     struct err_note outcome; /* The first error. */
@@ -86,10 +87,13 @@ static void take_result(struct leg *leg, uint64_t now_ms)
     const struct route *route = &leg->request.route;
     enum err err = route->answer.code;
 
+    leg->command = leg->request.command;
     if (err == ERR_OK) {
         leg->leader = route->peer != 0 ? route->peer : route->origin->node->server;
+        leg->until_ms = now_ms + BEHIND_MS;
         sm_move(&leg->sm, MEASURING);
-    } else if (err == ERR_INVALID || err == ERR_SEQUENCE || now_ms >= leg->until_ms) {
+    } else if (err == ERR_INVALID || err == ERR_SEQUENCE ||
+               route->answer.reason == REASON_UNTRACEABLE || now_ms >= leg->until_ms) {
         fail(leg, err_set(err, "%s", route->answer.text));
     } else {
         leg->due_ms = now_ms + RETRY_MS;
@@ -126,7 +130,8 @@ static void take_progress(struct leg *leg, uint64_t now_ms)
     if (leg->sm.now == MEASURING && !known && now_ms >= leg->until_ms) {
         sm_move(&leg->sm, IDLE);
     } else if (leg->sm.now == MEASURING && !known) {
-        sm_move(&leg->sm, PROPOSING); /* Repeating it is harmless, and finds the next leader. */
+        leg->leader = 0;
+        leg->due_ms = now_ms + RETRY_MS;
     } else if (leg->sm.now == MEASURING) {
         leg->index = applied;
         sm_move(&leg->sm, SPREADING);
@@ -203,6 +208,10 @@ static void send_request(struct leg *leg)
                                                     .is_local = erase->is_local},
                            &request->message);
     }
+    if (leg->sm.now == PROPOSING) {
+        request->command = leg->command;
+        request->command.deadline_ms = min_u64(erase->deadline_ms, leg->until_ms);
+    }
     leg->out = true;
     router_order(erase->worker, request);
 }
@@ -216,6 +225,15 @@ static bool has_commands_left(const struct erase *erase)
     return erase->begun < count && (erase->outcome.code == ERR_OK || erase->round == DELETE_AGAIN);
 }
 
+/* Whether commands may still take effect. */
+static bool renew_deadline(struct erase *erase, uint64_t now_ms)
+{
+    if (erase->caller.deadline_ms != NULL)
+        erase->deadline_ms =
+            max_u64(erase->deadline_ms, erase->caller.deadline_ms(erase->caller.ctx));
+    return now_ms < erase->deadline_ms;
+}
+
 /* Start or continue the leg's command. Returns false if it has no more work in this round. */
 static bool advance(struct erase *erase, struct leg *leg, uint64_t now_ms)
 {
@@ -224,12 +242,19 @@ static bool advance(struct erase *erase, struct leg *leg, uint64_t now_ms)
             return false;
         leg->item = erase->tombstone.shard + erase->begun++;
         leg->replica = 0;
-        leg->until_ms = now_ms + COMMAND_TIMEOUT_MS;
+        leg->until_ms = now_ms + TIME_LIMIT_DELETE_STEP_MS;
+        leg->command = command_new(COMMAND_ONCE, leg->until_ms);
         sm_move(&leg->sm, PROPOSING);
     }
-    if (!leg->out && erase->worker->phase == WORKER_CLOSING)
+    if (leg->out)
+        return true;
+    if (erase->worker->phase == WORKER_CLOSING)
         fail(leg, err_set(ERR_CANCELED, "the node is shutting down"));
-    else if (!leg->out && now_ms >= leg->due_ms)
+    else if (now_ms < leg->due_ms)
+        return true;
+    else if (leg->sm.now == PROPOSING && !renew_deadline(erase, now_ms))
+        fail(leg, err_set(ERR_TIMEOUT, "the delete was stopped, since its client no longer waits"));
+    else
         send_request(leg);
     return true;
 }
@@ -241,8 +266,8 @@ static void closed(uv_handle_t *handle)
     for (uint32_t i = 0; i < LEGS; i++)
         DCHECK(!erase->legs[i].out); /* The router would write to freed memory. */
     erase->worker->requests--;
-    if (erase->done != NULL)
-        erase->done(erase->ctx, &erase->outcome);
+    if (erase->caller.done != NULL)
+        erase->caller.done(erase->caller.ctx, &erase->outcome);
     memory_hold(BUDGET_RESULTS, &erase->counted, 0);
     free(erase);
 }
@@ -268,7 +293,7 @@ static void step(uv_timer_t *timer)
 }
 
 enum err erase_start(struct worker *worker, struct slice tombstone, bool is_local,
-                     struct message_fence fence, erase_done_cb done, void *ctx,
+                     struct message_fence fence, struct erase_caller caller,
                      struct erase **ret_erase)
 {
     uint32_t copies = 1 + (worker->node->shards < LEGS ? worker->node->shards : LEGS);
@@ -283,8 +308,7 @@ enum err erase_start(struct worker *worker, struct slice tombstone, bool is_loca
     if (erase == NULL)
         return err_set(ERR_NO_MEMORY, "no memory for a delete");
     *erase = (struct erase){.worker = worker,
-                            .done = done,
-                            .ctx = ctx,
+                            .caller = caller,
                             .fence = fence,
                             .is_local = is_local,
                             .size = tombstone.size};
@@ -311,5 +335,5 @@ enum err erase_start(struct worker *worker, struct slice tombstone, bool is_loca
 
 void erase_leave(struct erase *erase)
 {
-    erase->done = NULL;
+    erase->caller = (struct erase_caller){0};
 }

@@ -10,7 +10,8 @@
  * Each command is retried for up to a minute, and is then awaited on all replicas. A replica that
  * is down or three seconds behind is skipped, since it will find the command in the log.
  *
- * The delete runs to its end even if the caller leaves, so that no table keeps rows of two types.
+ * If the caller leaves, the delete goes on until the last deadline that it has named, so that a table
+ * rarely keeps rows of two types. Later, it could remove rows that the caller has written since.
  *
  * Owner    It frees itself. Its memory counts in BUDGET_RESULTS.
  * Thread   The worker's.
@@ -26,14 +27,19 @@
 struct erase;
 struct worker;
 
-/** After an error, some of the rows may already be deleted. `outcome` is borrowed for the call. */
-typedef void (*erase_done_cb)(void *ctx, const struct err_note *outcome);
+struct erase_caller {
+    /* Until when a command that is sent now may take effect, by worker_now_ms(). */
+    uint64_t (*deadline_ms)(void *ctx);
+    /* After an error, some of the rows may already be deleted. `outcome` is borrowed. */
+    void (*done)(void *ctx, const struct err_note *outcome);
+    void *ctx;
+};
 
 /** Start a delete. `tombstone` is a wide tombstone or has the form of keyed_rows.h, and is copied.
  * done() is called once, and not before this returns; a stale fence gives it ERR_SEQUENCE.
  * ERR_INVALID, ERR_BUSY, ERR_NO_MEMORY. */
 MUST_CHECK enum err erase_start(struct worker *worker, struct slice tombstone, bool is_local,
-                                struct message_fence fence, erase_done_cb done, void *ctx,
+                                struct message_fence fence, struct erase_caller caller,
                                 struct erase **ret_erase);
 /** Stop waiting for a delete whose done() has not been called. It will then not be called. */
 void erase_leave(struct erase *erase);

@@ -11,9 +11,10 @@
  * REQUESTS   are structs of the asker, made with malloc, carried by pointer and given back through
  *            done(), always exactly once, on the asker's worker. A request that went over a link is
  *            found again by its number: worker (8 bits), slot (24), generation (32).
- *            A link that breaks, a new leader, or 10 s without an answer (of a query: its own
- *            time) end it with ERR_UNAVAILABLE or ERR_TIMEOUT: then it is unknown whether it was
- *            carried out, and the asker asks again, a writer with the same sequence.
+ *            A link that breaks, a new leader, or its deadline end it with ERR_UNAVAILABLE or
+ *            ERR_TIMEOUT: then it is unknown whether it was carried out, and the asker asks again,
+ *            a writer with the same sequence.
+ * COMMANDS   Orders that change state take effect at most once (router_command.h).
  */
 #ifndef NODE_CLUSTER_ROUTING_ROUTER_H
 #define NODE_CLUSTER_ROUTING_ROUTER_H
@@ -30,6 +31,8 @@ void router_fini(struct router *router);
 void router_write(struct worker *worker, struct write_request *request);
 void router_declare(struct worker *worker, struct declare_request *request);
 void router_order(struct worker *worker, struct order_request *request);
+/** The same, with another deadline for an order that needs a command, but has none yet. */
+void router_order_until(struct worker *worker, struct order_request *request, uint64_t deadline_ms);
 void router_query(struct worker *worker, struct query_request *request);
 void router_piece(struct worker *worker, struct piece_request *request);
 

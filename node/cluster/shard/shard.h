@@ -91,7 +91,6 @@ struct shard {
     /* Writes that were proposed before this node lost leadership, so only the next leader knows
      * their outcome. They end as soon as that leader is known. */
     struct write_request *moved;
-    uint64_t clock;     /* The ID of the clock for deadlines. It changes when leadership ends. */
     uint64_t moving_ms; /* Since when writes wait for a leader; 0: they do not. */
     bool declaring;     /* The first parked write has requested its types. */
     bool resuming;      /* The loop over `parked` is on the stack, and must not be reentered. */

@@ -181,7 +181,6 @@ static enum err op_open(struct replica *replica)
     shard->replica = replica;
     shard->worker = replica->worker;
     shard->id = shard_of_group(replica->number);
-    shard_new_clock(shard);
     shard->parked_end = &shard->parked;
     shard->waiting_end = &shard->waiting;
     shard->seals_end = &shard->seals;
@@ -333,6 +332,9 @@ static void op_tick(void *machine, const struct board_group *status, uint64_t no
 {
     struct shard *shard = machine;
 
+    router_expire_orders(shard->worker, &shard->deletes, &shard->deletes_end, status->group.applied,
+                         now_ms);
+    router_expire_orders(shard->worker, &shard->marks, NULL, status->group.applied, now_ms);
     store_marks_expire_readers(shard->store, now_ms);
     shard_memory_trim_history(shard, now_ms);
     shard_memory_trim_orders(shard);

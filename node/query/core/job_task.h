@@ -35,6 +35,9 @@ struct job_task {
     /* Called when a piece or an error is ready, and every 100 ms, but never from within a call that
      * the port makes. It may free the task. */
     void (*wake)(void *ctx);
+    /* Until when, by worker_now_ms(), the client is certain to have no result. The job changes
+     * nothing after that. NULL: there is no client. */
+    uint64_t (*awaited_until_ms)(void *ctx);
     void *ctx;
 };
 

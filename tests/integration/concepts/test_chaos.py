@@ -25,7 +25,7 @@ from harness.preloading import environment_of
 pytestmark = pytest.mark.default_election_timeout
 
 MINUTES = float(os.environ.get("CHAOS_MINUTES", "0"))
-GIVE_UP_S = 10  # BLOCK_SENDER_GIVE_UP_MS
+GIVE_UP_S = 10  # TIME_LIMIT_REQUEST_MS
 WRITERS = os.environ.get("CHAOS_WRITERS", "native,http,messages,library").split(",")
 HOLD_S = 4 if MINUTES else 1  # The longest that a fault lasts.
 RATE = "5000" if MINUTES else "1000"  # Rows a second. Followers have to keep up, also beside other tests.
