@@ -24,16 +24,16 @@ def test_seeds_break_no_promise(simulation, group):
     first = SEED + group * SEEDS_IN_GROUP
     for seed in range(first, first + SEEDS_IN_GROUP):
         report = runner.run(Case(seed))
-        print(f"seed {seed}: {report.counts}, known faults {[each.known_fault for each in report.violations]}")
-        assert not report.failures(), runner.explain_shrunk(report)
+        print(f"seed {seed}: {report.counts}")
+        assert not report.violations, runner.explain_shrunk(report)
         assert report.counts["writes acknowledged"] > 0
 
 
 def test_disks_that_ignore_syncs_are_found(simulation):
     """A power cut can spare the sectors that matter, so this takes the first of several seeds that fails."""
     reports = (runner.run_once(Case(seed, kept_faults=(), disks_ignore_syncs=True)) for seed in range(SEED, SEED + 10))
-    report = next(filter(runner.Report.failures, reports))
-    assert report.failures()[0].check != "no report", runner.explain(report)
+    report = next(each for each in reports if each.violations)
+    assert report.violations[0].check != "no report", runner.explain(report)
     assert f"--seeds {report.case.seed} 1 --ignore-syncs --faults" in runner.explain(report)
 
 

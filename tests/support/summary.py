@@ -90,8 +90,7 @@ def add_up(logs, may_skip_any=True):
                 failures.append(f"FAILED {case.get('name')} ({path.stem}), see {path.with_suffix('.log')}{cause(case)}")
             elif not good:
                 skip = f"{case.get('name')} ({path.stem}): {case.find('skipped').get('message')}"
-                ran = case.find("skipped").get("type") == "pytest.xfail"
-                if may_skip_any or ran or MAY_SKIP.search(f"{path.stem} {case.get('classname')}.{case.get('name')}"):
+                if may_skip_any or MAY_SKIP.search(f"{path.stem} {case.get('classname')}.{case.get('name')}"):
                     skips.append(f"skipped {skip}")
                 else:
                     failed += 1

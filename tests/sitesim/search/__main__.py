@@ -13,7 +13,6 @@ def parse_options() -> argparse.Namespace:
     parser = argparse.ArgumentParser(prog="python3 -m sitesim.search", description=__doc__)
     parser.add_argument("--seeds", nargs=2, type=launch.natural, metavar=("FROM", "COUNT"), required=True)
     case.add_options(parser)
-    parser.add_argument("--strict", action="store_true", help="known faults fail a seed too")
     parser.add_argument("--no-shrink", action="store_true", help="do not look for a shorter list of faults")
     parser.add_argument("--keep-going", action="store_true", help="do not stop at the first seed that fails")
     parser.add_argument("--logs", type=launch.real_folder, metavar="FOLDER",
@@ -44,15 +43,13 @@ def main() -> int:
     for seed in range(first, first + count):
         chosen = case.from_options(seed, options)
         report = run_with_logs(chosen, options.logs / str(seed)) if options.logs else runner.run(chosen)
-        known = [f"known fault {each.known_fault} ({each.check})" for each in report.violations if each.known_fault]
-        print(", ".join([f"Seed {seed}: {report.run.simulated_s:.0f} s in {report.run.cpu_s:.1f} s of CPU time",
-                         *known]), flush=True)
+        print(f"Seed {seed}: {report.run.simulated_s:.0f} s in {report.run.cpu_s:.1f} s of CPU time", flush=True)
         totals.update(report.counts)
-        totals.update(["seeds", *known])
-        if report.failures(options.strict):
+        totals["seeds"] += 1
+        if report.violations:
             totals["seeds failed"] += 1
             is_shrunk = options.no_shrink or options.faults is not None
-            print((runner.explain if is_shrunk else runner.explain_shrunk)(report, options.strict), flush=True)
+            print((runner.explain if is_shrunk else runner.explain_shrunk)(report), flush=True)
             if not options.keep_going:
                 break
     print("\n".join(f"{number:8} {name}" for name, number in sorted(totals.items())))

@@ -2,7 +2,7 @@
 import functools
 from typing import Any, Callable, Optional
 
-from . import known_faults, operations, progress
+from . import operations, progress
 from .clients import HttpClient, Outcome, rows_of, select, series_of
 from .gateway import METRIC, Gateway
 from .ledger import Rows
@@ -89,8 +89,7 @@ class Inspection:
         for node in site.nodes:
             for line in node.log_lines():
                 if "is corrupt" in line:
-                    self.world.findings.add("corrupt file", f"{node.name}: {line}",
-                                            known_faults.of_corruption(line, node, self.world.timeline))
+                    self.world.findings.add("corrupt file", f"{node.name}: {line}")
 
     # ---- The rows ----
 

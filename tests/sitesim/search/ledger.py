@@ -30,7 +30,6 @@ class Operation:
     is_acknowledged: bool = False
     is_reported: bool = True  # The site or the library has given it a result.
     effective_until: float = math.inf  # It takes effect by then, or never.
-    waited_on_meta_leader: bool = False  # Its node led the meta group when it had waited for too long.
 
     def __str__(self) -> str:
         what = "delete" if self.value is None else f"write of {self.value}" + " with a new field" * self.has_new_field

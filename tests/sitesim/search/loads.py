@@ -3,7 +3,7 @@ import math
 import random
 import time
 
-from . import known_faults, library, operations
+from . import library, operations
 from .clients import HttpClient, lines_of
 from .ledger import Operation
 from .plan import CALM_S
@@ -77,8 +77,7 @@ class SteadyWriter:
 
     def complain(self, text: str) -> None:
         if self.world.timeline.is_alone(self.episode, self.episode.began - CALM_S):
-            self.world.findings.add("steady writer", f"{self.fault}: {text}",
-                                    known_faults.of_growing_wait(self.fault, self.world.commit_s()))
+            self.world.findings.add("steady writer", f"{self.fault}: {text}")
 
 
 class Burst:
@@ -88,7 +87,7 @@ class Burst:
     """
     POST_BYTES = 24_000
     SETTLE_S = 15  # The first posts meet an empty queue.
-    GOODPUT_SHARE_MIN = 0.2
+    GOODPUT_SHARE_MIN = 0.6
 
     def __init__(self, world: World, episode: Episode) -> None:
         self.world, self.episode, self.fault = world, episode, episode.fault
@@ -125,4 +124,4 @@ class Burst:
         if waiting and useful_s < self.GOODPUT_SHARE_MIN * (self.end - settled):
             self.world.findings.add(
                 "low goodput", f"{self.fault}: {waiting} posts still wait, and in the last {self.end - settled:.0f} s "
-                f"the link was of use for {useful_s:.1f} s", known_faults.of_low_goodput(self.fault.rate * post_s))
+                f"the link was of use for {useful_s:.1f} s")

@@ -2,7 +2,6 @@
 import math
 from typing import Optional
 
-from . import known_faults
 from .clients import SLACK_S, Client, HttpClient, Outcome, lines_of, rows_of, select
 from .ledger import Operation, Rows
 from .running import now
@@ -22,7 +21,7 @@ def effective_until(world: World, operation: Operation, outcome: Outcome, node: 
     """The last moment at which the manual lets an operation take effect."""
     if operation.is_reported:
         return operation.ended
-    if operation.value is None or world.timeline.may_have_read_late(node, operation.began):
+    if world.timeline.may_have_read_late(node, operation.began):
         return math.inf
     return operation.ended + (limit_s if outcome is Outcome.BROKEN else 0)
 
@@ -33,12 +32,9 @@ def is_excused(world: World, node: Node, sent: float) -> bool:
 
 
 def check_overdue(world: World, operation: Operation, node: Node, sent: float) -> None:
-    """The manual lets a request to a sick node wait. The ledger still holds its rows to their time."""
-    known_fault = known_faults.of_overdue(operation)
     has_own_timer = operation.client in ("library", "cli")
-    may_wait = is_excused(world, node, sent) or (world.timeline.was_sick(node, sent) and not known_fault)
-    if has_own_timer or not may_wait:
-        world.findings.add("overdue request", str(operation), known_fault)
+    if has_own_timer or not is_excused(world, node, sent):
+        world.findings.add("overdue request", str(operation))
 
 
 def perform(world: World, client: Client, node: Node, operation: Operation) -> None:
@@ -57,8 +53,6 @@ def perform(world: World, client: Client, node: Node, operation: Operation) -> N
 
     if outcome is Outcome.REJECTED:
         world.findings.add("rejected request", str(operation))
-    if outcome is Outcome.TIMED_OUT:
-        operation.waited_on_meta_leader = operation.has_new_field and node.is_meta_leader()
     if operation.ended - sent >= limit_s + SLACK_S:
         check_overdue(world, operation, node, sent)
 
@@ -72,7 +66,7 @@ def declare_fields(world: World) -> None:
 
 def check_rows(world: World, series: str, rows: Rows) -> None:
     for row in world.ledger.wrong_rows(series, rows):
-        world.findings.add("wrong row", str(row), known_faults.of_wrong_row(row))
+        world.findings.add("wrong row", str(row))
 
 
 def read(world: World, client: HttpClient, node: Node, series: str) -> Optional[Rows]:

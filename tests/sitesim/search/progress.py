@@ -2,7 +2,7 @@
 import time
 from typing import Optional
 
-from . import known_faults, operations
+from . import operations
 from .clients import HttpClient, Outcome, lines_of
 from .plan import CALM_S
 from .running import now, sleep_until
@@ -52,11 +52,6 @@ def slow_node(world: World, client: HttpClient, suspects: list[Node]) -> Optiona
     return ends[0] if len(ends) == 2 and not any(serves_as_usual(world, client, node) for node in ends) else None
 
 
-def leads(node: Node) -> bool:
-    status = node.status()
-    return node.id in [status.get("meta_leader"), *(shard["leader"] for shard in status.get("shards", []))]
-
-
 def watch(world: World, episode: Episode) -> None:
     """Check the site once the episode has been the only one for CALM_S, if that happens while it lasts."""
     if not is_promised(episode) or episode.fault.seconds <= CALM_S:
@@ -71,5 +66,4 @@ def watch(world: World, episode: Episode) -> None:
     with HttpClient(world.site) as client:
         node = slow_node(world, client, suspects)
     if node and episode.ended > now() and world.timeline.is_alone(episode, began):
-        world.findings.add("slow site", f"writes to {node.name} are slow or fail, {CALM_S} s into: {episode.fault}",
-                           known_faults.of_slow_site(episode, world.timeline, any(map(leads, suspects))))
+        world.findings.add("slow site", f"writes to {node.name} are slow or fail, {CALM_S} s into: {episode.fault}")

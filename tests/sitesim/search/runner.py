@@ -21,9 +21,6 @@ class Report:
     counts: dict[str, int]
     run: launch.Result
 
-    def failures(self, is_strict: bool = False) -> list[Violation]:
-        return [each for each in self.violations if is_strict or not each.known_fault]
-
 
 def run_once(case: Case, keep: Optional[pathlib.Path] = None) -> Report:
     run = launch.run(case.seed, [sys.executable, "-m", "sitesim.search.trial", str(case.seed), *case.options()],
@@ -54,22 +51,22 @@ def shrink(report: Report, violation: Violation) -> Report:
     for position in reversed(kept):
         fewer = tuple(each for each in kept if each != position)
         attempt = run_once(dataclasses.replace(report.case, kept_faults=fewer))
-        if any(each.is_like(violation) for each in attempt.violations):
+        if any(each.check == violation.check for each in attempt.violations):
             report, kept = attempt, fewer
     return report
 
 
-def explain(report: Report, is_strict: bool = False) -> str:
+def explain(report: Report) -> str:
     """The text for a run that has failed, with the command that replays it."""
     case, plan = report.case, report.case.plan()
-    options = ["--seeds", str(case.seed), "1", *["--strict"] * is_strict, *case.options()]
+    options = ["--seeds", str(case.seed), "1", *case.options()]
     return "\n".join([f"Seed {case.seed} fails, with {plan.layout}",
                       *(f"  {fault}" for fault in plan.faults),
-                      *(f"{each.check}: {each.text}" for each in report.failures(is_strict)),
+                      *(f"{each.check}: {each.text}" for each in report.violations),
                       f"Replay: MILLRACE_BIN={BIN} PYTHONPATH=tests {sys.executable} -m sitesim.search "
                       + " ".join(options)])
 
 
-def explain_shrunk(report: Report, is_strict: bool = False) -> str:
-    violation = report.failures(is_strict)[0]
-    return explain(report if violation.check == "replay" else shrink(report, violation), is_strict)
+def explain_shrunk(report: Report) -> str:
+    violation = report.violations[0]
+    return explain(report if violation.check == "replay" else shrink(report, violation))

@@ -24,7 +24,7 @@ def say(text: str) -> None:
 
 
 def require(condition: object, detail: object) -> None:
-    """For what a run needs before it can check anything. A test that is expected to fail expects no RuntimeError."""
+    """For what a run needs before it can check anything."""
     if not condition:
         raise RuntimeError(detail)
 

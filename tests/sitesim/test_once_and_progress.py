@@ -1,4 +1,4 @@
-"""A directed test for each fault in search/known_faults.py. Each asserts the right result, so it fails for now."""
+"""Directed tests for faults that the search has met: late effects, writers that stand still, and a torn log."""
 import random
 import time
 
@@ -18,21 +18,12 @@ pytestmark = pytest.mark.simulated
 LARGE = padding(random.Random(1), 9000)
 DELAY_S = 0.01
 
-still_fails = pytest.mark.xfail(strict=True, raises=AssertionError, reason="a known fault of the product")
-
 
 @pytest.fixture
 def world(request):
     made = World(getattr(request, "param", Layout()))
     operations.declare_fields(made)
     return made
-
-
-def assert_no_violation(world, known_fault):
-    """This is the only assertion of each test, so nothing else counts as its expected failure."""
-    violations = world.findings.violations
-    require(all(each.known_fault == known_fault for each in violations), violations)
-    assert not violations
 
 
 def perform(world, client, node, **options):
@@ -58,7 +49,6 @@ def roles(world):
     return [leader, *(node for node in world.site.nodes if node is not leader)]
 
 
-@still_fails
 @pytest.mark.parametrize("world", [Layout(delay_s=DELAY_S)], indirect=True)
 def test_a_delete_does_not_run_again_when_a_frozen_node_resumes(world):
     """The library knows only a follower at first. That freezes at each step of a delete in turn."""
@@ -74,31 +64,27 @@ def test_a_delete_does_not_run_again_when_a_frozen_node_resumes(world):
         check_row(world, other, after_s=1)
         if world.findings.violations:
             break
-    assert_no_violation(world, "repeated-delete")
+    assert not world.findings.violations
 
 
-@still_fails
 def test_the_wait_of_a_distant_steady_writer_stays_level(world):
     Injector(world).inject(Fault("steady writer", 0, 10, "leader", amount=0.3, rate=50))
-    assert_no_violation(world, "steady-writer")
+    assert not world.findings.violations
 
 
-@still_fails
 def test_a_burst_behind_a_thin_link_makes_progress(world):
     Injector(world).inject(Fault("burst", 0, 40, "follower", amount=16_000, rate=40))
-    assert_no_violation(world, "endless-burst")
+    assert not world.findings.violations
 
 
-@still_fails
 def test_a_slow_leader_hands_over_after_a_link_was_cut(world):
     injector = Injector(world)
     injector.inject(Fault("cut", 0, 5, "leader", reach="one peer"))
     time.sleep(3)
     injector.inject(Fault("slow link", 0, 18, "leader", amount=0.1, reach="peers"))
-    assert_no_violation(world, "probation")
+    assert not world.findings.violations
 
 
-@still_fails
 def test_a_write_with_a_new_field_expires_on_a_leader_that_cannot_commit(world):
     leader = roles(world)[0]
     store(world, leader)
@@ -108,10 +94,9 @@ def test_a_write_with_a_new_field_expires_on_a_leader_that_cannot_commit(world):
         perform(world, HttpClient(world.site), leader, has_new_field=True)
         store(world, leader)
     check_row(world, leader)
-    assert_no_violation(world, "leader-never-expires")
+    assert not world.findings.violations
 
 
-@still_fails
 def test_a_write_with_a_new_field_has_one_deadline_for_all_stages(world):
     """The field's type comes after 6 s, and then the row is too large to get through."""
     leader, other, entry = roles(world)
@@ -124,7 +109,7 @@ def test_a_write_with_a_new_field_has_one_deadline_for_all_stages(world):
         perform(world, HttpClient(world.site), entry, has_new_field=True, padding=LARGE)
         store(world, other)
     check_row(world, other)
-    assert_no_violation(world, "new-field-expires-late")
+    assert not world.findings.violations
 
 
 def tear_last_write(before):
@@ -138,7 +123,6 @@ def tear_last_write(before):
             file.write(before[path][at:at + 4096])
 
 
-@still_fails
 @pytest.mark.parametrize("world", [Layout(data_nodes=1, shards=4)], indirect=True)
 def test_a_torn_log_is_not_called_corrupt(world):
     node, = world.site.nodes
@@ -159,4 +143,4 @@ def test_a_torn_log_is_not_called_corrupt(world):
         node.start()
     check_row(world, node)
     Inspection(world).check_files(world.site)
-    assert_no_violation(world, "torn-log")
+    assert not world.findings.violations
