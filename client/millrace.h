@@ -102,9 +102,9 @@ struct millrace_options {
     const char *database;
     size_t bytes_max;     /* Memory for rows not yet acknowledged; 0: 64 MiB. */
     uint32_t batch_rows;  /* Rows of one shard that make a batch leave; 0: 4096; at most 65536. */
-    uint32_t linger_ms;   /* A smaller batch leaves after this; 0: 5. */
+    uint32_t linger_ms;   /* A smaller batch leaves after this, or later if it must queue; 0: 5. */
     uint32_t inflight;    /* Batches under way for each shard; 0: 8. */
-    uint32_t timeout_ms;  /* Give a batch, a wait or a new field up after this; 0: 30000. */
+    uint32_t timeout_ms;  /* For a call, a wait for room, or a batch once it is sent; 0: 30000. */
     uint32_t nonblocking; /* 1: millrace_write() says MILLRACE_BUSY instead of waiting for room. */
     void (*on_ack)(void *ctx, const struct millrace_ack *ack);
     void *ctx;
@@ -148,7 +148,7 @@ MILLRACE_API enum millrace_code millrace_open_as(const struct millrace_options *
 /** The same with a connection string, which errors never quote: "millrace://HOST:PORT,.../DATABASE"
  * and "?tls-ca=FILE&token-file=FILE&timeout=30s", for example. NULL: $MILLRACE_NODE. */
 MILLRACE_API enum millrace_code millrace_connect(const char *text, struct millrace **ret);
-/** Flushes for up to timeout_ms, then frees. Returns what the flush did. NULL is allowed. */
+/** Flushes for at most timeout_ms in all, then frees. Returns the flush's result. NULL is fine. */
 MILLRACE_API enum millrace_code millrace_close(struct millrace *m);
 
 /** The line that explains the last failed call on `m`, until the next one (NULL: of the last
@@ -194,8 +194,9 @@ MILLRACE_API enum millrace_code millrace_write_lines(struct millrace *m, const c
                                                      size_t size, int64_t unit_ns,
                                                      uint64_t *ret_rows, uint64_t *ret_bad);
 
-/** Send all, wait until everything is answered. Returns the first error of a batch since the last
- * flush that ended, or MILLRACE_TIMEOUT. */
+/** Send all rows, and wait for their results. Returns the first error of a batch since the last
+ * flush that ended, or MILLRACE_TIMEOUT. `timeout_ms` limits only this wait: the rows are still
+ * sent afterward. With UINT32_MAX, it waits until each batch is stored or has failed. */
 MILLRACE_API enum millrace_code millrace_flush(struct millrace *m, uint32_t timeout_ms);
 
 struct millrace_counts {
@@ -301,8 +302,7 @@ struct millrace_database {
 };
 
 /** Make a database. NULL: the site's default. MILLRACE_INVALID: it exists, or the retention is
- * under a minute. If an answer is lost, it finds out for up to 10 s more whether the database is
- * there as asked for. After MILLRACE_TIMEOUT it may be done or not; so with the next two. */
+ * under a minute. As with any change, MILLRACE_TIMEOUT means that it was applied once or never. */
 MILLRACE_API enum millrace_code millrace_database_create(struct millrace *m, const char *name,
                                                          const uint64_t *retention_ns,
                                                          const uint64_t *retention_bytes,
@@ -347,9 +347,9 @@ MILLRACE_API enum millrace_code millrace_scrub(struct millrace *m, char **ret_js
 /* ---- Deleting ------------------------------------------------------------------------------ */
 
 /**
- * Take away the rows of a table with a time in [from_ns, to_ns) (0, 0: all), of the series that
- * satisfy all conditions ("=" and "!=" alone), in all shards. They are gone for all queries
- * that begin afterwards; their space on the disk is free later.
+ * Delete the rows of a table with a time in [from_ns, to_ns) (0, 0: all), of the series that
+ * satisfy all conditions (only "=" and "!="). Later queries do not see them, and their disk space
+ * is freed later. Rows that are written after this returns are kept, even if it has failed.
  *
  * Errors  of the first shard that failed; others may have done it, and doing it again is safe.
  *         MILLRACE_INVALID: a condition names a field, or would hold only because no series has
