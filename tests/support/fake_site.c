@@ -10,13 +10,15 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
+#include "client/common/protocol/command.h"
 #include "client/common/protocol/level.h"
 #include "client/common/protocol/message.h"
 #include "storage/base/check.h"
+#include "storage/base/clk.h"
 #include "storage/block/block_reader.h"
 #include "tests/support/fake_store.h"
 
-enum { CONNS_MAX = 32, DECIDED_MAX = 8, CLUSTER = 77 };
+enum { CONNS_MAX = 32, DECIDED_MAX = 8, CLUSTER = 77, CLOCK = 78 };
 
 struct fake_node {
     uint64_t server;
@@ -114,18 +116,40 @@ static void reply_error(struct fake_conn *conn, uint64_t request, enum err code,
 }
 
 static void reply_database(struct fake_site *site, struct fake_conn *conn, uint64_t request,
-                           const uint8_t *payload, size_t size)
+                           const struct command *command, const void *payload, size_t size)
 {
     struct message_database message;
     struct bytes answer = {0};
     enum err err = ERR_INVALID;
 
     if (site->script.on_database && message_get_database(payload, size, &message) == ERR_OK)
-        err = site->script.on_database(site->script.ctx, &message, &answer);
+        err = site->script.on_database(site->script.ctx, &message, command, &answer);
     if (err == ERR_OK)
         reply(conn, FRAME_DATABASE_OK, request, &answer);
     else if (err != (enum err)FAKE_SILENCE)
         reply_error(conn, request, err, 0, 0, "scripted");
+}
+
+static void reply_command(struct fake_site *site, struct fake_conn *conn, uint64_t request,
+                          const uint8_t *bytes, size_t size)
+{
+    struct message_error late = {.code = ERR_BUSY,
+                                 .text = {"late", 4},
+                                 .reason = REASON_DEADLINE,
+                                 .about = CLOCK,
+                                 .leader_ms = clk_now_ns() / NS_PER_MS};
+    struct command_frame frame;
+    struct bytes payload = {0};
+
+    if (command_get((struct slice){(const char *)bytes, size}, &frame) != ERR_OK ||
+        frame.type != FRAME_DATABASE) {
+        site->bad++;
+    } else if (frame.clock != CLOCK || late.leader_ms >= frame.command.deadline_ms) {
+        message_put_error(&late, &payload);
+        reply(conn, FRAME_ERROR, request, &payload);
+    } else {
+        reply_database(site, conn, request, &frame.command, frame.payload.data, frame.payload.size);
+    }
 }
 
 static void reply_hello(struct fake_site *site, struct fake_conn *conn, uint64_t request)
@@ -398,7 +422,10 @@ static void take_frame(struct fake_site *site, struct fake_conn *conn,
         reply(conn, FRAME_STATUS_OK, header->request, &answer);
         break;
     case FRAME_DATABASE:
-        reply_database(site, conn, header->request, payload, header->size);
+        reply_database(site, conn, header->request, &(struct command){0}, payload, header->size);
+        break;
+    case FRAME_COMMAND:
+        reply_command(site, conn, header->request, payload, header->size);
         break;
     case FRAME_RESOLVE:
         bytes_put(&answer, payload, header->size);

@@ -40,6 +40,7 @@ enum fake_deed {
 
 enum { FAKE_SILENCE = ERR_COUNT };
 
+struct command;
 struct message_database;
 
 struct fake_script {
@@ -51,9 +52,10 @@ struct fake_script {
     enum err (*on_query)(void *ctx, uint64_t at, struct columns batches[2], uint32_t *ret_count);
     /* Where the page of QUERY number `at` ends, and what it asks. NULL: all of it came. */
     struct query_place (*on_page)(void *ctx, uint64_t at, const struct query *query);
-    /* The answer of DATABASE: ERR_OK with its payload, an error, or FAKE_SILENCE. NULL: invalid. */
+    /* The answer of DATABASE: ERR_OK with its payload, an error, or FAKE_SILENCE. NULL: invalid.
+     * `command` is zeroed unless it came in a FRAME_COMMAND, which was then in time. */
     enum err (*on_database)(void *ctx, const struct message_database *message,
-                            struct bytes *answer);
+                            const struct command *command, struct bytes *answer);
     void *ctx;
 };
 

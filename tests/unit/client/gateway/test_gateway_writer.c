@@ -23,7 +23,7 @@ static unsigned site_id = 1;
 static _Atomic bool refuses_open, refuses_rows;
 static unsigned failures_at_close; /* The site is back after this many; 0 for never. */
 static _Atomic bool is_closing;
-static _Atomic uint64_t stored_sum, flushes;
+static _Atomic uint64_t stored_sum, flushes, sent_rows;
 static _Atomic bool rejects_each;
 static uint64_t last_stored;   /* The value of the last row that the site has stored. */
 static void (*at_flush)(void); /* Runs before the site responds to the next flush. */
@@ -118,6 +118,7 @@ enum err client_write_row(struct millrace *client, uint32_t series, int64_t time
     struct played *played = played_of(client);
 
     (void)series, (void)time_ns, (void)count;
+    sent_rows++;
     played->tags[played->count++] = played->tag;
     played->sum += fields->bits;
     played->last = fields->bits;
@@ -324,7 +325,7 @@ Test(gateway_writer, rows_beyond_a_limit_are_not_sent_again)
     rejects_each = true;
     queue("exporter", BAD_VALUE, 1000);
     drain();
-    cr_assert_leq(flushes, 2);
+    cr_assert_eq(sent_rows, 1000);
     cr_assert_eq(lost_by("exporter"), 1000);
     gateway_writer_free(writer);
 }

@@ -11,13 +11,14 @@
 #include "storage/block/block.h"
 #include "tests/support/seed.h"
 
-enum { SHARDS = 3, SERIES = 900, TABLES = 300, FIELDS = 300, LINGER_NS = 1000 };
+enum { SHARDS = 3, SERIES = 900, TABLES = 300, FIELDS = 300, LINGER_NS = 1000, HOLD_NS = 50000 };
 
 struct writer {
     struct names *names;
     struct rows *rows;
     struct batch_list batches;
     bool ticking;
+    bool is_full[SHARDS];
 };
 
 static void on_batch(void *ctx, struct batch *batch)
@@ -30,13 +31,27 @@ static void on_rows(void *ctx)
     ((struct writer *)ctx)->ticking = true;
 }
 
+static bool has_room(void *ctx, uint32_t shard)
+{
+    return !((struct writer *)ctx)->is_full[shard];
+}
+
 static _Atomic uint32_t generations[SHARDS];
 
 /* Every second series has an id. */
 static void writer_init(struct writer *writer, uint32_t batch_rows)
 {
-    struct rows_options options = {SHARDS, batch_rows, LINGER_NS, SIZE_MAX, &generations[0],
-                                   true,   on_batch,   on_rows,   writer};
+    struct rows_options options = {.shards = SHARDS,
+                                   .batch_rows = batch_rows,
+                                   .linger_ns = LINGER_NS,
+                                   .bytes_max = SIZE_MAX,
+                                   .generations = generations,
+                                   .hold_ns = HOLD_NS,
+                                   .keep_tags = true,
+                                   .on_batch = on_batch,
+                                   .on_rows = on_rows,
+                                   .has_room = has_room,
+                                   .ctx = writer};
 
     *writer = (struct writer){0};
     cr_assert_eq(names_new((struct slice){"d", 1}, SHARDS, &writer->names), ERR_OK);

@@ -134,12 +134,12 @@ void router_free_declare(struct declare_request *request)
     free(request);
 }
 
-enum err router_read_order(uint16_t frame, const struct buf *payload, struct order_request *request,
+enum err router_read_order(uint16_t frame, struct slice payload, struct order_request *request,
                            uint16_t *ret_answer)
 {
     (void)request;
     *ret_answer = frame == FRAME_DELETE ? FRAME_DELETE_OK : FRAME_DATABASE_OK;
-    return payload->size == 0 ? err_set(ERR_INVALID, "an empty order") : ERR_OK;
+    return payload.size == 0 ? err_set(ERR_INVALID, "an empty order") : ERR_OK;
 }
 
 void router_order(struct worker *worker, struct order_request *request)
@@ -175,7 +175,7 @@ void query_abandon(struct query_run *run)
 }
 
 /* Statements need a whole node: tests/integration/query/test_grafana.py has them. */
-void native_influxql_take(struct native_conn *conn, const struct frame_header *header,
+void native_influxql_take(struct native_conn *conn, const struct native_frame *header,
                           const struct buf *payload)
 {
     (void)payload;
@@ -195,7 +195,7 @@ void native_copy_serve(struct native_conn *conn, uint64_t request, const struct 
 }
 
 /* And invitations: tests/integration/operate/test_invitations.py has them. */
-void native_join_serve(struct native_conn *conn, const struct frame_header *header,
+void native_join_serve(struct native_conn *conn, const struct native_frame *header,
                        struct buf *payload)
 {
     (void)payload;
@@ -203,7 +203,7 @@ void native_join_serve(struct native_conn *conn, const struct frame_header *head
 }
 
 /* And checks of names: tests/integration/query/test_slips.py has them. */
-bool native_slips_hold_query(struct native_conn *conn, const struct frame_header *header,
+bool native_slips_hold_query(struct native_conn *conn, const struct native_frame *header,
                              struct buf *payload, const struct query *query,
                              native_audit_handler handler)
 {
@@ -211,7 +211,7 @@ bool native_slips_hold_query(struct native_conn *conn, const struct frame_header
     return false;
 }
 
-void native_slips_delete(struct native_conn *conn, const struct frame_header *header,
+void native_slips_delete(struct native_conn *conn, const struct native_frame *header,
                          struct buf *payload)
 {
     native_forward(conn, header, payload);

@@ -6,7 +6,7 @@
 
 #include "node/cluster/membership/leader_health.h"
 
-enum { NODES = 3, TICK_MS = LEADER_HEALTH_TICK_MS, FLIGHTS = 64, SLOW_MS = 80 };
+enum { NODES = 3, TICK_MS = LEADER_HEALTH_TICK_MS, FLIGHTS = 64, SLOW_MS = 80, AWAY_MS = 30 };
 
 static struct machine {
     struct members members;
@@ -207,19 +207,77 @@ Test(leader_health, a_planned_restart_is_no_relapse)
     }
 }
 
-/* Each node is slow only while it leads, as when the load fills every link. */
-Test(leader_health, a_node_that_was_unwell_is_not_better_for_a_while)
+/* Node 2 is unwell for a while, and then stays on probation. Afterwards node 1 leads. */
+static void repair_a_fault_of_node_2(bool leads)
 {
+    meta_leader = shard_leader = leads ? 2 : 1;
     machines[2].delay_ms = SLOW_MS;
     run(4000);
+    cr_assert(rating(2, 2) & PEER_UNWELL);
+    meta_leader = shard_leader = 1;
     machines[2].delay_ms = 0;
     run(10000);
-    machines[1].delay_ms = SLOW_MS;
-    run(4000);
-    cr_assert_eq(rating(1, 2), PEER_ON_PROBATION);
-    cr_assert_eq(rating(1, 3), PEER_BETTER);
-    run(LEADER_HEALTH_UNWELL_HOLD_MS);
-    cr_assert_eq(rating(1, 2), PEER_BETTER);
+}
+
+static void make_the_leader_unwell(uint32_t delay_ms)
+{
+    machines[1].delay_ms = delay_ms;
+    for (int i = 0; i < 60 && (rating(1, 1) & PEER_UNWELL) == 0; i++)
+        run(TICK_MS);
+    cr_assert(rating(1, 1) & PEER_UNWELL);
+}
+
+Test(leader_health, an_earlier_fault_of_a_follower_does_not_keep_a_slow_leader_in_place)
+{
+    repair_a_fault_of_node_2(false);
+    make_the_leader_unwell(SLOW_MS);
+    cr_assert_eq(rating(1, 2), PEER_ON_PROBATION | PEER_BETTER);
+}
+
+/* Each node is slow only while it leads, as when the load fills every link. */
+Test(leader_health, a_node_that_was_unwell_as_a_leader_is_better_only_after_a_growing_wait)
+{
+    for (uint64_t wait_ms = LEADER_HEALTH_PATIENCE_MS; wait_ms <= 4 * LEADER_HEALTH_PATIENCE_MS;
+         wait_ms *= 2) {
+        repair_a_fault_of_node_2(true);
+        make_the_leader_unwell(SLOW_MS);
+        cr_assert_eq(rating(1, 3), PEER_BETTER);
+        run(wait_ms - TICK_MS);
+        cr_assert_eq(rating(1, 2), PEER_ON_PROBATION);
+        run(TICK_MS);
+        cr_assert_eq(rating(1, 2), PEER_ON_PROBATION | PEER_BETTER);
+        machines[1].delay_ms = 0;
+        run(10000);
+    }
+}
+
+Test(leader_health, a_follower_that_is_30_ms_away_leaves_the_leader_well)
+{
+    machines[3].delay_ms = AWAY_MS;
+    for (int i = 0; i < 300; i++) {
+        run(TICK_MS);
+        cr_assert_eq(rating(1, 1), PEER_GATHERS);
+        cr_assert_eq(rating(1, 2), 0);
+    }
+}
+
+/* Once the leader is slow, a commit under either of the others needs the link between them. */
+Test(leader_health, a_slow_leader_is_unwell_although_another_node_is_30_ms_away)
+{
+    machines[3].delay_ms = AWAY_MS;
+    run(10000);
+    make_the_leader_unwell(4 * AWAY_MS);
+    cr_assert(rating(1, 1) & PEER_SLOW);
+    cr_assert(rating(1, 2) & PEER_BETTER);
+    cr_assert_not(rating(2, 2) & PEER_UNWELL);
+}
+
+Test(leader_health, a_leader_stays_unless_it_costs_twice_as_much_as_another_node)
+{
+    machines[3].delay_ms = AWAY_MS;
+    machines[1].delay_ms = 2 * AWAY_MS;
+    run(30000);
+    cr_assert(all_are_well());
 }
 
 Test(leader_health, the_shards_gather_on_the_first_one_unless_the_meta_leader_invites_them)

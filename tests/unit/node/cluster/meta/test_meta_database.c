@@ -323,7 +323,7 @@ Test(meta_database, an_entry_that_cannot_be_read_stops_the_replica)
 
     open_meta();
     bytes_put(&body, nonsense, sizeof nonsense);
-    cr_assert_eq(meta_propose(meta, ENTRY_DATABASE, &body, &index), ERR_OK);
+    cr_assert_eq(meta_propose(meta, ENTRY_DATABASE, &body, NULL, &index), ERR_OK);
     bytes_fini(&body);
     cr_assert_neq(meta_apply(meta, 1, proposed[0]), ERR_OK);
     cr_assert_not_null(strstr(err_detail(), "meta group: entry 1"), "%s", err_detail());
@@ -365,7 +365,7 @@ Test(meta_database, what_was_decided_is_told_even_if_leadership_goes_before)
     cr_assert_eq(done_count, 2);
     cr_assert_eq(ok_count, 1);
     cr_assert_eq(last_code, ERR_UNAVAILABLE);
-    cr_assert_not_null(strstr(last_text, "may not have been applied; check millrace db list"), "%s",
+    cr_assert_not_null(strstr(last_text, "changed before the change was committed"), "%s",
                        last_text);
     apply_all();
     cr_assert_eq(done_count, 2);

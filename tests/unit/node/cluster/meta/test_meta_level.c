@@ -77,7 +77,7 @@ Test(meta_level, rises_by_order_and_counts_once_it_is_saved)
     cr_assert_eq(answered_level, 2);
 
     finalize();
-    cr_assert_not_null(strstr(answered_text, "node 2 supports feature level 2; 13 is required"),
+    cr_assert_not_null(strstr(answered_text, "node 2 supports feature level 2; 14 is required"),
                        "%s", answered_text);
     spoken[2] = spoken[3] = LEVEL;
     finalize();
@@ -103,7 +103,7 @@ Test(meta_level, stays_while_a_node_is_away_or_speaks_less)
     spoken[3] = 0;
     expect_refused("node 3 is not connected");
     spoken[3] = 1;
-    expect_refused("node 3 supports feature level 1; 13 is required");
+    expect_refused("node 3 supports feature level 1; 14 is required");
     leads = false;
     finalize();
     cr_assert_eq(answered_code, ERR_NOT_LEADER);
@@ -182,14 +182,14 @@ Test(meta_level, never_falls_and_never_passes_what_this_program_speaks)
     open_site();
     finalize();
     bytes_put_u32(&body, 1);
-    cr_assert_eq(meta_propose(meta, ENTRY_LEVEL, &body, &index), ERR_OK);
+    cr_assert_eq(meta_propose(meta, ENTRY_LEVEL, &body, NULL, &index), ERR_OK);
     apply_all();
     cr_assert_eq(meta_state(meta)->level, 2);
     bytes_clear(&body);
     bytes_put_u32(&body, LEVEL + 1);
-    cr_assert_eq(meta_propose(meta, ENTRY_LEVEL, &body, &index), ERR_OK);
+    cr_assert_eq(meta_propose(meta, ENTRY_LEVEL, &body, NULL, &index), ERR_OK);
     cr_assert_eq(meta_apply(meta, 3, proposed[2]), ERR_VERSION);
-    cr_assert_not_null(strstr(err_detail(), "feature level 14, but this release supports only 13"));
+    cr_assert_not_null(strstr(err_detail(), "feature level 15, but this release supports only 14"));
     bytes_fini(&body);
     close_meta();
 }

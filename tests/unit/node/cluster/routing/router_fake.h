@@ -57,11 +57,13 @@ static inline void answer_here(struct route *route)
     router_answer(route->origin, route);
 }
 
+static uint32_t peer_level = LEVEL;
+
 uint32_t links_level(const struct links *links, uint64_t server)
 {
     (void)links;
     (void)server;
-    return LEVEL;
+    return peer_level;
 }
 
 bool links_is_up(const struct links *links, uint64_t server)

@@ -1,5 +1,5 @@
 /*
- * A delete of a whole table, against a router that rejects its fence at once.
+ * A delete of a whole table, against a router that rejects each command at once.
  */
 #include <criterion/criterion.h>
 
@@ -16,20 +16,32 @@ static struct node node = {.server = 1, .shards = SHARDS};
 static struct worker worker = {.node = &node};
 static struct erase *erase;
 static unsigned request_count, done_count;
-static enum err outcome;
+static enum err outcome, router_says = ERR_SEQUENCE;
+static struct command first_command;
+static uint64_t now_ms = 1000, caller_deadline_ms = 5000;
 
 uint64_t worker_now_ms(void)
 {
-    return 1000;
+    return now_ms;
 }
 
 void router_order(struct worker *from, struct order_request *request)
 {
     (void)from;
     cr_assert_eq(request->frame, FRAME_DELETE, "the types are freed although rows remain");
-    request_count++;
-    request->route.answer.code = ERR_SEQUENCE;
+    if (request_count++ == 0)
+        first_command = request->command;
+    cr_assert_neq(request->command.id, 0);
+    cr_assert_eq(request->command.id == first_command.id, request->group == 1);
+    cr_assert(now_ms < caller_deadline_ms && request->command.deadline_ms == caller_deadline_ms);
+    request->route.answer.code = router_says;
     request->route.done(&request->route);
+}
+
+static uint64_t awaited_until_ms(void *ctx)
+{
+    (void)ctx;
+    return caller_deadline_ms;
 }
 
 static void on_done(void *ctx, const struct err_note *note)
@@ -50,7 +62,7 @@ static void start(void)
     tombstone_put(&tombstone, &bytes);
     cr_assert_eq(uv_loop_init(&worker.loop), 0);
     cr_assert_eq(erase_start(&worker, bytes_slice(&bytes), false, (struct message_fence){0},
-                             on_done, NULL, &erase),
+                             (struct erase_caller){awaited_until_ms, on_done, NULL}, &erase),
                  ERR_OK, "%s", err_detail());
     bytes_fini(&tables);
     bytes_fini(&bytes);
@@ -76,9 +88,34 @@ Test(erase, a_shutdown_cancels_it, .init = start)
     cr_assert(request_count == 0 && done_count == 1 && outcome == ERR_CANCELED);
 }
 
-Test(erase, it_continues_without_a_caller_that_has_left, .init = start)
+static void run_until_requests(unsigned count)
+{
+    while (request_count < count)
+        cr_assert_neq(uv_run(&worker.loop, UV_RUN_ONCE), 0);
+}
+
+Test(erase, it_continues_without_a_caller_that_has_left_until_its_deadline, .init = start)
+{
+    router_says = ERR_UNAVAILABLE;
+    run_until_requests(SHARDS);
+    erase_leave(erase);
+    now_ms += 1000;
+    run_until_requests(2 * SHARDS);
+    now_ms = caller_deadline_ms;
+    finish();
+    cr_assert(request_count == 2 * SHARDS && done_count == 0);
+}
+
+Test(erase, it_does_not_begin_after_its_caller_has_left, .init = start)
 {
     erase_leave(erase);
     finish();
-    cr_assert(request_count == 1 && done_count == 0);
+    cr_assert(request_count == 0 && done_count == 0);
+}
+
+Test(erase, it_times_out_at_the_deadline_of_its_caller, .init = start)
+{
+    now_ms = caller_deadline_ms;
+    finish();
+    cr_assert(request_count == 0 && done_count == 1 && outcome == ERR_TIMEOUT);
 }

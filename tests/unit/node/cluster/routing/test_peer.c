@@ -213,7 +213,7 @@ Test(peer, serves_neither_responses_nor_unknown_frames)
     buf_unref(nothing);
 }
 
-/* ---- Orders -------------------------------------------------------------------------------- */
+/* ---- Orders between peers of 0.14.0 (test_router_command.c has the others) ----------------- */
 
 static const uint16_t orders[] = {FRAME_DELETE, FRAME_FORGET, FRAME_DATABASE};
 static enum err outcome;
@@ -245,6 +245,7 @@ static void order(uint16_t type, uint64_t leader)
     else
         bytes_put(&request->message, "\1d\1m", 4);
     carries = true;
+    peer_level = LEVEL_OLDEST;
     outcome = ERR_END;
     atomic_store(&leaders[request->group], leader);
     router_order(&worker, request);

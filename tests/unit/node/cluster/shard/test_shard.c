@@ -335,7 +335,7 @@ Test(shard, admits_a_write_only_before_its_deadline_and_in_its_term)
     struct request *request;
 
     open_shard();
-    shard_new_clock(&shard);
+    replica.clock = write_deadline_new_clock();
     now =
         expect_late(write_until(1, (struct leader_time){WRITE_DEADLINE_UNKNOWN_CLOCK, UINT64_MAX}));
     later = (struct leader_time){now.clock, UINT64_MAX};

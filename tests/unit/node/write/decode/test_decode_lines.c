@@ -232,13 +232,26 @@ Test(decode_lines, asks_again_when_nobody_could_tell_and_gives_up_in_the_end)
     now_ms += 100;
     turn();
     refuse_types(ERR_NOT_LEADER);
-    now_ms += 60000;
+    now_ms += 100;
     turn();
+    now_ms += TIME_LIMIT_DECODE_MS;
     refuse_types(ERR_TIMEOUT);
     turn();
     cr_assert_eq(done_count, 1);
-    cr_assert_eq(result.code, ERR_TIMEOUT);
+    cr_assert_eq(result.code, ERR_UNAVAILABLE, "no row was sent, so none is in doubt");
     cr_assert_gt(result.retry_s, 0);
+    expect_stored(0, 0);
+    close_ingest();
+}
+
+/* As on a node that was frozen. The row could replace a correction that was stored meanwhile. */
+Test(decode_lines, stores_no_row_whose_types_come_after_its_deadline)
+{
+    open_ingest();
+    give(begin(false), "t,k=a v=0i 1\n", true);
+    now_ms += TIME_LIMIT_DECODE_MS;
+    settle();
+    cr_assert(done_count == 1 && result.code == ERR_UNAVAILABLE);
     expect_stored(0, 0);
     close_ingest();
 }

@@ -76,11 +76,11 @@ Test(decode_messages, refused_types_fail_one_row_and_a_lost_response_fails_all_t
         add("wide v=0i 1");
         add("t v=1i 1");
         decode_messages_end(run);
-        now_ms += 20000;
+        now_ms += i == 0 ? 0 : TIME_LIMIT_DECODE_MS;
         refuse_types(i == 0 ? ERR_LIMIT : ERR_TIMEOUT);
         settle();
-        cr_assert_eq(codes[0], i == 0 ? ERR_LIMIT : ERR_TIMEOUT);
-        cr_assert_eq(codes[1], i == 0 ? ERR_OK : ERR_TIMEOUT);
+        cr_assert_eq(codes[0], i == 0 ? ERR_LIMIT : ERR_UNAVAILABLE);
+        cr_assert_eq(codes[1], i == 0 ? ERR_OK : ERR_UNAVAILABLE);
         cr_assert_eq(retries_ms[0] > 0, i == 1);
         expect_stored(1, 1);
     }

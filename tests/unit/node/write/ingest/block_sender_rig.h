@@ -72,6 +72,7 @@ void *realloc(void *memory, size_t size)
 struct ingest_request {
     unsigned settled, rejected;
     bool has_converted;
+    uint64_t read_ms; /* 0: when its row is added. */
     enum err code;
 };
 
@@ -138,6 +139,11 @@ static inline bool converted_cb(const struct ingest_request *request)
     return request->has_converted;
 }
 
+static inline uint64_t read_ms_cb(const struct ingest_request *request)
+{
+    return request->read_ms;
+}
+
 static inline void open_sender(void)
 {
     static struct node node;
@@ -149,6 +155,7 @@ static inline void open_sender(void)
     sender.ids = ids_cb;
     sender.forget_id = forget_id_cb;
     sender.has_converted = converted_cb;
+    sender.read_ms_of = read_ms_cb;
 }
 
 static inline enum err try_row(uint64_t tag, uint32_t id)
@@ -161,6 +168,7 @@ static inline enum err try_row(uint64_t tag, uint32_t id)
 
     if (err != ERR_OK)
         return err;
+    request->read_ms = request->read_ms != 0 ? request->read_ms : now_ms;
     while (handle < sender.series_count && sender.series[handle].cache_tag != tag)
         handle++;
     if (handle == sender.series_count)
@@ -243,8 +251,17 @@ static inline void expect_told(unsigned request, enum err code)
                  err_name(requests[request].code));
 }
 
+/* Until a sender has measured its shard, it cuts blocks before they are large. */
+static inline void allow_large_blocks(void)
+{
+    throughput_note(&sender.throughput, throughput_mark(&sender.throughput, now_ms),
+                    BLOCK_SENDER_CUT_BYTES, now_ms);
+    flush_later(0);
+}
+
 static inline void fill_window(void)
 {
+    allow_large_blocks();
     for (unsigned i = 0; i < BLOCK_SENDER_WINDOW; i++) {
         add_rows(BLOCK_DUE_POINTS_SMALL);
         flush_later(0);

@@ -7,6 +7,7 @@
 Test(block_sender, batches_what_comes_while_a_block_is_under_way)
 {
     open_sender();
+    allow_large_blocks();
     add_rows(1);
     flush_later(0);
     expect_sent(0, 1, 1);
@@ -93,6 +94,7 @@ Test(block_sender, paced_rows_leave_at_their_release_even_beside_a_block_in_flig
 Test(block_sender, a_large_block_neither_waits_for_a_wave_nor_begins_one)
 {
     open_sender();
+    allow_large_blocks();
     expected = (struct block_expected){.has_prompt = true, .flight_end_ms = now_ms + 5};
     add_rows(BLOCK_DUE_POINTS_SMALL - 1);
     cr_assert_eq(flush_now(), now_ms + 5);
@@ -101,6 +103,34 @@ Test(block_sender, a_large_block_neither_waits_for_a_wave_nor_begins_one)
     cr_assert_eq(flush_now(), UINT64_MAX);
     expect_sent(0, 1, 1);
     cr_assert_eq(block_sender_wave_end(&sender), 0);
+    respond(0, ERR_OK);
+    block_sender_fini(&sender);
+}
+
+Test(block_sender, a_backlog_begins_with_a_small_block_while_the_shard_is_not_measured)
+{
+    open_sender();
+    add_rows(4 * BLOCK_DUE_POINTS_SMALL);
+    flush_later(0);
+    cr_assert_lt(view_of(sent[0]->entry).header.rows, BLOCK_DUE_POINTS_SMALL);
+    for (; sent_count > 0; flush_later(0))
+        respond(0, ERR_OK);
+    for (unsigned i = 0; i < request_count; i++)
+        expect_told(i, ERR_OK);
+    block_sender_fini(&sender);
+}
+
+Test(block_sender, the_time_of_a_row_runs_from_when_the_node_read_it)
+{
+    open_sender();
+    requests[0].read_ms = now_ms;
+    now_ms += TIME_LIMIT_DECODE_MS;
+    add_rows(1);
+    flush_later(0);
+    flush_later(TIME_LIMIT_REQUEST_MS - TIME_LIMIT_DECODE_MS);
+    cr_assert_eq(requests[0].settled, 0);
+    flush_later(1);
+    expect_told(0, ERR_TIMEOUT);
     respond(0, ERR_OK);
     block_sender_fini(&sender);
 }
