@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <uv.h>
 
 #include "client/lib/rows.h"
 #include "client/lib/wave.h"
@@ -34,6 +35,13 @@ static void on_rows(void *ctx)
 static bool has_room(void *ctx, uint32_t shard)
 {
     return !((struct writer *)ctx)->is_full[shard];
+}
+
+static uint64_t now_ns = UINT64_C(1) << 40;
+
+uint64_t uv_hrtime(void)
+{
+    return now_ns;
 }
 
 static _Atomic uint32_t generations[SHARDS];
@@ -201,6 +209,49 @@ Test(rows, lets_a_row_linger_that_came_after_the_tick_began)
     cr_assert_eq(put(&writer, true, 0, &field, 1), ERR_OK);
     cr_assert(rows_linger(writer.rows, 0));
     cr_assert_eq(writer.batches.count, 0);
+    writer_fini(&writer);
+}
+
+Test(rows, of_a_full_shard_gather_in_one_batch_until_it_drains_or_they_are_overdue)
+{
+    for (int turn = 0; turn < 4; turn++) {
+        struct line_field field = {.name = {"v", 1}, .type = FIELD_INT};
+        bool queued = turn % 2 == 1, drains = turn / 2 == 1;
+        uint64_t overdue_ns = now_ns + LINGER_NS + HOLD_NS;
+        uint32_t shard, other = 1;
+        struct writer writer;
+
+        writer_init(&writer, 100);
+        shard = names_series_at(writer.names, 0)->shard;
+        while (names_series_at(writer.names, other)->shard == shard)
+            other++;
+        writer.is_full[shard] = true;
+        cr_assert_eq(put(&writer, queued, other, &field, 1), ERR_OK);
+        for (int row = 0; row < 10; row++) {
+            cr_assert_eq(put(&writer, queued, 0, &field, 1), ERR_OK);
+            cr_assert(rows_linger(writer.rows, now_ns += LINGER_NS));
+            cr_assert_eq(writer.batches.count, 1, "only the other shard's row has left");
+        }
+        cr_assert(rows_linger(writer.rows, overdue_ns - 1));
+        writer.is_full[shard] = !drains;
+        cr_assert_not(rows_linger(writer.rows, drains ? overdue_ns - 1 : overdue_ns));
+        cr_assert(writer.batches.count == 2 && writer.batches.last->rows == 10);
+        writer_fini(&writer);
+    }
+}
+
+Test(rows, that_fill_a_batch_or_are_flushed_are_not_held)
+{
+    struct line_field field = {.name = {"v", 1}, .type = FIELD_INT};
+    struct writer writer;
+
+    writer_init(&writer, 10);
+    writer.is_full[names_series_at(writer.names, 0)->shard] = true;
+    for (int row = 0; row < 11; row++)
+        cr_assert_eq(put(&writer, true, 0, &field, 1), ERR_OK);
+    cr_assert_eq(writer.batches.count, 1);
+    cr_assert_eq(rows_cut_all(writer.rows), ERR_OK);
+    cr_assert_eq(writer.batches.count, 2);
     writer_fini(&writer);
 }
 

@@ -92,6 +92,62 @@ Test(log_verify, finds_every_flipped_bit)
     fixture_free(fixture);
 }
 
+/* Returns the offset of the padding after the entry. */
+static uint64_t write_entry(struct fixture *fixture)
+{
+    fixture_add_entry(fixture, 0, 0, fixture->count + 1, 100);
+    cr_assert_eq(fixture_write(fixture, 1), ERR_OK);
+    cr_assert_eq(fixture_sync(fixture), ERR_OK);
+    return log_position_offset(fixture->written[fixture->count - 1].record.position) +
+           log_record_bytes(100);
+}
+
+Test(log_verify, accepts_remains_in_the_padding_between_two_lives_but_not_within_one)
+{
+    static const char path[] = "log/00000001.log";
+    struct fixture *fixture = fixture_new(FILE_BYTES);
+    uint64_t within[3], between;
+
+    cr_assert_eq(fixture_open(fixture), ERR_OK, "%s", err_detail());
+    within[0] = write_entry(fixture);
+    between = write_entry(fixture);
+    mem_disk_crash(fixture->disk, MEM_DISK_POWER, 0);
+    fixture_close(fixture);
+    mem_disk_flip(fixture->disk, path, between + 1000, 0xff);
+    cr_assert_eq(fixture_open(fixture), ERR_OK, "%s", err_detail());
+    fixture_check(fixture);
+    verify_all(fixture);
+
+    within[1] = write_entry(fixture);
+    within[2] = write_entry(fixture);
+    for (size_t i = 0; i < sizeof within / sizeof *within; i++) {
+        verify_all(fixture);
+        mem_disk_flip(fixture->disk, path, within[i] + 1000, 0xff);
+        cr_assert_eq(verify(fixture, 1), ERR_CORRUPT, "padding %zu", i);
+        mem_disk_flip(fixture->disk, path, within[i] + 1000, 0xff);
+    }
+    fixture_free(fixture);
+}
+
+Test(log_verify, finds_nothing_in_a_log_that_was_recovered_from_torn_writes)
+{
+    uint64_t seed = seed_of_run("log verify torn");
+
+    for (int run = 0; run < seed_rounds(40); run++) {
+        struct fixture *fixture = fixture_new(FILE_BYTES);
+
+        cr_assert_eq(fixture_open(fixture), ERR_OK, "%s", err_detail());
+        for (int life = 0; life < 8; life++) {
+            cr_assert_eq(fixture_write_random(fixture, &seed, 20, 1000), ERR_OK);
+            mem_disk_crash(fixture->disk, MEM_DISK_TORN, seed_next(&seed));
+            fixture_close(fixture);
+            cr_assert_eq(fixture_open(fixture), ERR_OK, "%s", err_detail());
+            verify_all(fixture);
+        }
+        fixture_free(fixture);
+    }
+}
+
 /* A file that is damaged while it is written takes no further record, and is removed, not kept as a
  * spare, as soon as it is not needed any more. */
 Test(log_verify, gets_rid_of_a_condemned_file)

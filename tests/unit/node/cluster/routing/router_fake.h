@@ -1,6 +1,6 @@
 /*
  * router_fake.h - for tests of the router and of what other nodes ask: a node of two shards whose
- * clock is the test's, and its parts, which answer at once. What the two tests look at more
+ * clock is the test's, and its parts, which answer at once. What the tests look at more
  * closely - links, queries - is theirs. Each test is a process of its own and has one of them.
  */
 #ifndef TESTS_UNIT_NODE_CLUSTER_ROUTING_ROUTER_FAKE_H
@@ -128,10 +128,15 @@ void shard_mark(struct shard *shard, struct order_request *order)
     answer_here(&order->route);
 }
 
+static void (*on_delete)(struct order_request *request); /* NULL: a delete succeeds at once. */
+
 void shard_delete(struct shard *shard, struct order_request *request)
 {
     (void)shard;
-    answer_here(&request->route);
+    if (on_delete != NULL)
+        on_delete(request);
+    else
+        answer_here(&request->route);
 }
 
 static struct replica_progress progress(const void *machine)
