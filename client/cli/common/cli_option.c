@@ -228,7 +228,7 @@ static int take_connection_string(const struct cli_option *options)
     login_fini(&login);
     if (node->name == NULL || login_init_at(&login, NULL, *node->text) != ERR_OK)
         return CLI_OK;
-    if (node[1].name != NULL && node[1].ctx != NULL && strcmp(node[1].name, "db") == 0 &&
+    if (node[1].text != NULL && node[1].ctx != NULL && strcmp(node[1].name, "db") == 0 &&
         !cli_option_given("db ") && login.url.texts[URL_DATABASE] != NULL) {
         *node[1].text = login.url.texts[URL_DATABASE];
     }

@@ -822,7 +822,7 @@ static void print_counts(struct store_run *run, const struct millrace_counts *co
         cli_understood_print(stderr, summary, COLUMNS_SHOWN);
         fprintf(stderr, "%s (%s) stored in %.1f s, %.0f rows/s%s\n", plural(rows, "row").text,
                 plural(points, "point").text, seconds, (double)taken / (seconds > 0 ? seconds : 1),
-                taken < run->rows ? "; other rows were NOT stored:" : "");
+                taken < run->rows ? "; other rows were NOT acknowledged:" : "");
     }
     (void)fflush(stdout);
 }
