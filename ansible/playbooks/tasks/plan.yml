@@ -36,7 +36,7 @@
       {{ rolling_look.node.level }}.
     quiet: true
   vars:
-    first_release_of_level: {13: "0.14.0"}  # Each new level gets an entry.
+    first_release_of_level: {13: "0.14.0", 14: "0.15.0"}  # Each new level gets an entry.
   when: rolling_for == 'rollback'
 
 # Gateways follow their nodes, and would lose their readings until then.
