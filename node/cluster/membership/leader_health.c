@@ -8,6 +8,7 @@ enum {
     META = 0,
     SLOW_PART = 10, /* The fixed saving, as a part of the election timeout. */
     LED_LATELY_MS = 5000,
+    EXCUSED_TRIP_MS_MAX = 1000,
     LARGE_SITE = 5, /* From so many members on, a quorum needs two peers. */
     AVERAGE_TICKS = 16,
     UNWELL_STRIKES = 25,
@@ -54,9 +55,14 @@ static bool is_recent(uint32_t ticks, const struct leader_facts *facts)
     return ticks <= ON_TIME_TICKS + facts->election_ms / LEADER_HEALTH_TICK_MS;
 }
 
+/* A full link delivers echoes late and in bursts, but it is not cut. */
 static bool is_reached(const struct leader_peer *peer, const struct leader_facts *facts)
 {
-    return peer->received_ms != 0 && is_recent(peer->missed, facts);
+    uint32_t excused =
+        2 * min_u32(peer->round_trip_ms, EXCUSED_TRIP_MS_MAX) / LEADER_HEALTH_TICK_MS;
+
+    return peer->received_ms != 0 &&
+           is_recent(peer->missed - min_u32(excused, peer->missed), facts);
 }
 
 /* Behind a full link, this node still gets reports while its own wait in the queue. */
@@ -72,7 +78,7 @@ static uint32_t delay_ms(const struct leader_peer *peer)
     return max_u32(peer->round_trip_ms, overdue * LEADER_HEALTH_TICK_MS);
 }
 
-/* The limit keeps one long delay from counting as much as many shorter ones. It leaves room to
+/* The limit keeps one long delay from counting as much as many shorter ones. It is high enough to
  * exceed twice the cost of the best peer, however far away that is. */
 static void add_sample(struct leader_health *health, uint64_t sample_ms, uint32_t limit_ms)
 {

@@ -6,10 +6,11 @@
  * reaches only some nodes keeps its quorum, and slows down or stops the writes of the others. No
  * fixed limit tells such a node from a busy site, so nodes are compared, like their disks.
  *
- * COST        Each report echoes the time of the last one from its receiver. A node's cost is what a
- *             commit would take under it: the moving average of the round trip to the peer that
+ * COST        Each report echoes the time of the last one from its receiver. A node's cost is what
+ *             a commit would take under it: the moving average of the round trip to the peer that
  *             completes a quorum. An overdue report and a stall of this node count too.
- * UNREACHED   The number of members whose echoes have stopped for an election timeout.
+ * UNREACHED   The number of members whose echoes have stopped for an election timeout, and twice
+ *             the last round trip.
  * WORSE       A node is worse than another if its cost is twice the other's, and a tenth of the
  *             election timeout more. Otherwise it is worse if it reaches fewer members.
  * UNWELL      A node is unwell once it has been worse than some data node for 2.5 seconds. It then
