@@ -22,6 +22,7 @@
 #include "client/common/protocol/command.h"
 #include "client/common/protocol/fetch.h"
 #include "client/common/protocol/write_deadline.h"
+#include "node/worker/throughput.h"
 #include "storage/base/bytes.h"
 #include "storage/base/err.h"
 #include "storage/query/query.h"
@@ -91,6 +92,7 @@ struct write_request {
     /* The shard's, while the request waits in it. */
     uint64_t wait_index; /* The request ends when this log entry is applied. */
     uint64_t proposed_ns;
+    struct throughput_mark mark;
     bool is_rewritten; /* `entry` is a converted copy, whose keys may be in another order. */
     struct write_request *next;
 };

@@ -52,6 +52,11 @@ static enum err resolve(struct http_conn *conn, const char *policy, char *name)
     return err;
 }
 
+uint64_t http_database_held_ms(const struct http_conn *conn)
+{
+    return conn->write.since_ns == 0 ? 0 : (clk_now_ns() - conn->write.since_ns) / NS_PER_MS;
+}
+
 enum err http_database_resolve(struct http_conn *conn, char *name)
 {
     char policy[HTTP_URL_MAX + 1];

@@ -114,6 +114,8 @@ struct http_write {
 MUST_CHECK enum err http_database_read(struct http_conn *conn, char *name);
 /** Replace the name of a database with the storage name of the policy in `rp`. The same errors. */
 MUST_CHECK enum err http_database_resolve(struct http_conn *conn, char *name);
+/** How long the write has waited for its policy. */
+uint64_t http_database_held_ms(const struct http_conn *conn);
 
 void http_write_begin(struct http_conn *conn);
 void http_write_body(struct http_conn *conn, const char *text, size_t size);
@@ -136,9 +138,10 @@ struct http_job_reply {
 struct http_job {
     struct query_task *task; /* Owned; NULL: none runs. */
     struct http_job_reply reply;
-    bool streams; /* The head of the answer is sent. */
-    bool writes;  /* The socket has not taken all of `out`. */
-    bool probed;  /* The first byte of the head, or of the next chunk, is sent. */
+    uint64_t seen_ms; /* When the client was last known to wait, by the boot clock. */
+    bool streams;     /* The head of the answer is sent. */
+    bool writes;      /* The socket has not taken all of `out`. */
+    bool probed;      /* The first byte of the head, or of the next chunk, is sent. */
 };
 
 /** For end() of a route, which is not called again. Takes the job over. */

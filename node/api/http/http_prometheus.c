@@ -186,6 +186,7 @@ void http_prometheus_begin_samples(struct http_conn *conn, char database[HTTP_UR
     options->allowance = conn->seat;
     options->writer = &conn->writer;
     err = http_database_resolve(conn, database);
+    options->held_ms = http_database_held_ms(conn);
     if (err == ERR_OK && handlers->check_settings != NULL)
         err = handlers->check_settings(handlers->ctx);
     if (err == ERR_OK)

@@ -122,6 +122,7 @@ static enum err begin(struct http_conn *conn)
         return err;
     options.v3 = conn->write.dialect == HTTP_V3;
     options.allowance = conn->seat;
+    options.held_ms = http_database_held_ms(conn);
     if (err == ERR_OK)
         http_access_note_write(conn);
     options.all_or_nothing = conn->write.whole;

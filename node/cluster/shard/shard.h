@@ -88,6 +88,9 @@ struct shard {
     struct write_request *parked, **parked_end;
     /* Writes that are proposed, by ascending wait_index: each ends when that entry is applied. */
     struct write_request *waiting, **waiting_end;
+    uint64_t proposed_bytes;      /* The entries of those writes. */
+    struct throughput throughput; /* How quickly they are committed. */
+    bool is_throttled;            /* The first parked write waits until fewer are proposed. */
     /* Writes that were proposed before this node lost leadership, so only the next leader knows
      * their outcome. They end as soon as that leader is known. */
     struct write_request *moved;

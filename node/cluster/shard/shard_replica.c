@@ -66,7 +66,8 @@ static void check_invariants(const struct shard *shard)
     DCHECK((shard->seals == NULL) == (shard->seals_end == &shard->seals));
 
     /* Every request waits for an event that will come. */
-    DCHECK(shard->parked == NULL || shard->declaring || shard->moving_ms != 0);
+    DCHECK(shard->parked == NULL || shard->declaring || shard->is_throttled ||
+           shard->moving_ms != 0);
     DCHECK(shard->parked != NULL || !shard->declaring);
     DCHECK(shard->moved == NULL || shard->moving_ms != 0);
     DCHECK(writes_are_in_flight(shard));

@@ -37,9 +37,9 @@
 #include "client/common/protocol/forgotten_ids.h"
 #include "client/common/protocol/sender.h"
 #include "node/cluster/routing/router.h"
+#include "node/worker/throughput.h"
 #include "node/write/ingest/block_due.h"
 #include "node/write/ingest/evicted_keys.h"
-#include "node/write/ingest/throughput.h"
 #include "storage/block/block_builder.h"
 
 struct ingest_request;

@@ -85,6 +85,7 @@ struct ingest_options {
     uint64_t time_count;
     /* No row may be stored from this time of worker_now_ms() on. 0: the usual deadlines apply. */
     uint64_t deadline_ms;
+    uint64_t held_ms;  /* How long the request has waited before this. Its rows have that less. */
     bool is_stream;    /* The rows are unrelated, so each gets a nanosecond of its own. */
     bool has_encoding; /* Otherwise databases.encoding applies. */
     enum encoding encoding;

@@ -95,6 +95,8 @@ struct ingest_request {
     uint32_t uncharged_rows;
     uint64_t read_ms;     /* When the node read the oldest input that is not decoded yet. */
     uint64_t read_ms_max; /* The latest time that its deadline allows for that. */
+    uint64_t held_ms;     /* As in struct ingest_options. */
+    uint64_t time_ms;     /* From its beginning until its first rows' deadline. */
     uint32_t retry_ms;    /* When to retry after an overloaded shard has refused it; 0: none has. */
     bool is_admitted;     /* A shard's queue has taken its first row. */
     uint64_t began_ns;    /* By clk_now_ns(). */

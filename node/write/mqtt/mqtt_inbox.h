@@ -22,8 +22,8 @@
  *           waits while the node may have missed a change, since an old rule could ignore it.
  * RETRIES   After a transient failure, the inbox waits for its runs, and starts again at `first`.
  *           Messages keep their arrival time and their rules, so their rows replace themselves.
- * FAILURE   The inbox fails after TIME_LIMIT_MQTT_RETRY_MS without progress, or at once if it lacks a
- *           permission or a database. It then drops its messages without acknowledging them. A
+ * FAILURE   The inbox fails after TIME_LIMIT_MQTT_RETRY_MS without progress, or at once if it
+ *           lacks a permission or a database. It then drops its messages unacknowledged. A
  *           client's rate limit only delays them. The limit for new series does not apply to a
  *           broker, since one device could then delay all the others.
  * Memory    Messages are copied, and count toward limits.inflight_bytes. An empty inbox has no

@@ -254,7 +254,7 @@ static inline void expect_told(unsigned request, enum err code)
 /* Until a sender has measured its shard, it cuts blocks before they are large. */
 static inline void allow_large_blocks(void)
 {
-    throughput_note(&sender.throughput, throughput_mark(&sender.throughput, now_ms),
+    throughput_note(&sender.throughput, throughput_mark(&sender.throughput, 0, now_ms),
                     BLOCK_SENDER_CUT_BYTES, now_ms);
     flush_later(0);
 }

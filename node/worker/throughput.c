@@ -1,4 +1,4 @@
-#include "node/write/ingest/throughput.h"
+#include "node/worker/throughput.h"
 
 #include "storage/base/integers.h"
 
@@ -8,6 +8,7 @@ enum {
     SLOW_BYTES = 4096,
     BLOCKS_PER_WINDOW = 4,
     BLOCK_BYTES_MIN = 2048,
+    BACKLOG_PARTS = 32,    /* A block may be this part of those that wait before it. */
     EXTRAPOLATION_MAX = 8, /* A response says nothing about a block that is much larger. */
 };
 
@@ -24,22 +25,41 @@ static uint64_t window_of(const struct throughput *throughput, uint64_t now_ms)
                    THROUGHPUT_FIRST_BYTES);
 }
 
+/* The time that a full window should take. Raft's heartbeats wait behind it, so it is short. */
+static uint64_t target_ms(const struct throughput *throughput)
+{
+    return min_u64(2 * throughput->base_ms + THROUGHPUT_BACKLOG_MS, THROUGHPUT_TARGET_MS_MAX);
+}
+
+static void resize_window(struct throughput *throughput, uint64_t bytes, uint64_t took_ms,
+                          uint64_t now_ms)
+{
+    uint64_t before = window_of(throughput, now_ms);
+    uint64_t window =
+        min_u64(bytes * target_ms(throughput) / took_ms, bytes * THROUGHPUT_GROWTH_MAX);
+    bool shrinks = took_ms > target_ms(throughput) && bytes >= SLOW_BYTES;
+
+    if (shrinks || window >= before / 2) {
+        throughput->window = shrinks ? window : max_u64(window, before);
+        throughput->window_ms = now_ms;
+    }
+}
+
 void throughput_note(struct throughput *throughput, struct throughput_mark mark, uint64_t bytes,
                      uint64_t now_ms)
 {
     struct throughput_sample *samples = throughput->samples;
-    uint64_t took_ms = max_u64(now_ms - mark.sent_ms, 1), window;
+    uint64_t took_ms = max_u64(now_ms - mark.sent_ms, 1);
     bool is_slow, was_full;
 
     throughput->done_bytes += bytes;
     bytes = throughput->done_bytes - mark.done_bytes; /* It has waited for those before it. */
     is_slow = took_ms >= SLOW_MS && bytes >= SLOW_BYTES;
     was_full = bytes >= window_of(throughput, now_ms) / 2;
-    window = min_u64(bytes * THROUGHPUT_TARGET_MS / took_ms, bytes * THROUGHPUT_GROWTH_MAX);
-    if (is_slow || window >= window_of(throughput, now_ms) / 2) {
-        throughput->window = is_slow ? window : max_u64(window, window_of(throughput, now_ms));
-        throughput->window_ms = now_ms;
-    }
+    throughput->base_ms = mark.is_alone ? took_ms : min_u64(throughput->base_ms, took_ms);
+    throughput->bytes_per_s =
+        max_u64(bytes * 1000 / took_ms, is_slow ? 1 : throughput->bytes_per_s);
+    resize_window(throughput, bytes, took_ms, now_ms);
     /* One stall delays all blocks that are in flight, so those count as one response. */
     if (now_ms > throughput->sampled_ms + TIME_LIMIT_REQUEST_MS + took_ms)
         samples[1] = (struct throughput_sample){0};
@@ -49,7 +69,7 @@ void throughput_note(struct throughput *throughput, struct throughput_mark mark,
     samples[0] = (struct throughput_sample){bytes, is_slow ? bytes * 1000 / took_ms : 0, took_ms};
     throughput->sampled_ms = now_ms;
     if (was_full && samples[0].bytes_per_s != 0 && samples[1].bytes_per_s != 0 &&
-        min_u64(samples[0].took_ms, samples[1].took_ms) >= THROUGHPUT_TARGET_MS / 2)
+        min_u64(samples[0].took_ms, samples[1].took_ms) >= target_ms(throughput) / 2)
         throughput->overloaded_until_ms = now_ms + THROUGHPUT_VALID_MS / 2;
 }
 
@@ -60,7 +80,7 @@ uint64_t throughput_block_bytes(const struct throughput *throughput, uint64_t qu
 
     if (is_overloaded(throughput, now_ms))
         return max_u64(share, BLOCK_BYTES_MIN);
-    return max_u64(max_u64(share, THROUGHPUT_FIRST_BYTES), queued);
+    return max_u64(max_u64(share, THROUGHPUT_FIRST_BYTES), queued / BACKLOG_PARTS);
 }
 
 static bool is_too_late(const struct throughput *throughput, uint64_t bytes, uint64_t deadline_ms,
@@ -77,13 +97,14 @@ static bool is_too_late(const struct throughput *throughput, uint64_t bytes, uin
     return now_ms + takes_ms + takes_ms / 4 >= deadline_ms;
 }
 
-enum throughput_verdict throughput_judge(struct throughput *throughput, uint64_t in_flight,
+enum throughput_verdict throughput_check(struct throughput *throughput, uint64_t in_flight,
                                          uint64_t bytes, uint64_t deadline_ms, uint64_t now_ms)
 {
     if (in_flight > 0 && in_flight + bytes > window_of(throughput, now_ms))
         return THROUGHPUT_WAIT;
     if (!is_too_late(throughput, in_flight + bytes, deadline_ms, now_ms))
         return THROUGHPUT_SEND;
+    throughput->window = throughput->bytes_per_s * target_ms(throughput) / 1000;
     throughput->overloaded_until_ms = now_ms + THROUGHPUT_VALID_MS / 2;
     return THROUGHPUT_TOO_LATE;
 }
@@ -92,5 +113,16 @@ uint64_t throughput_queue_ms(const struct throughput *throughput, uint64_t queue
 {
     if (!is_overloaded(throughput, now_ms))
         return 0;
-    return queued * THROUGHPUT_TARGET_MS / max_u64(throughput->window, 1);
+    return queued * 1000 / throughput->bytes_per_s;
+}
+
+/* A retry should come before the queue is empty, or the link would be idle. */
+uint32_t throughput_retry_ms(uint64_t queue_ms)
+{
+    return (uint32_t)min_u64(max_u64(queue_ms / 2, SLOW_MS), TIME_LIMIT_REQUEST_MS);
+}
+
+uint64_t throughput_kb_per_s(const struct throughput *throughput)
+{
+    return throughput->bytes_per_s / 1000 + 1;
 }

@@ -3,7 +3,7 @@
  */
 #include <criterion/criterion.h>
 
-#include "node/write/ingest/throughput.h"
+#include "node/worker/throughput.h"
 #include "storage/base/integers.h"
 #include "tests/support/seed.h"
 
@@ -14,7 +14,7 @@ static uint64_t now_ms = 1000;
 
 static void store(uint64_t bytes, uint64_t took_ms)
 {
-    struct throughput_mark mark = throughput_mark(&throughput, now_ms);
+    struct throughput_mark mark = throughput_mark(&throughput, 0, now_ms);
 
     now_ms += took_ms;
     throughput_note(&throughput, mark, bytes, now_ms);
@@ -22,7 +22,7 @@ static void store(uint64_t bytes, uint64_t took_ms)
 
 static enum throughput_verdict verdict(uint64_t in_flight, uint64_t bytes, uint64_t left_ms)
 {
-    return throughput_judge(&throughput, in_flight, bytes, now_ms + left_ms, now_ms);
+    return throughput_check(&throughput, in_flight, bytes, now_ms + left_ms, now_ms);
 }
 
 static bool has_window(uint64_t bytes)
@@ -36,7 +36,7 @@ Test(throughput, an_unknown_shard_gets_a_small_window_and_blocks_that_grow_with_
     cr_assert(has_window(FIRST));
     cr_assert_eq(verdict(0, UINT32_MAX, 1), THROUGHPUT_SEND);
     cr_assert_eq(throughput_block_bytes(&throughput, 0, now_ms), FIRST);
-    cr_assert_eq(throughput_block_bytes(&throughput, 1000000, now_ms), 1000000);
+    cr_assert_eq(throughput_block_bytes(&throughput, 32000000, now_ms), 1000000);
     cr_assert_eq(throughput_queue_ms(&throughput, UINT32_MAX, now_ms), 0);
 }
 
@@ -52,9 +52,19 @@ Test(throughput, a_quick_response_widens_the_window_by_a_limited_factor_and_for_
 
 Test(throughput, a_slow_response_sets_the_window_to_what_takes_the_target_time)
 {
-    store(1000000, 1);
-    store(1000000, THROUGHPUT_TARGET_MS / 3);
-    cr_assert(has_window(3000000));
+    struct throughput_mark mark;
+
+    store(1000000, 50);
+    mark = throughput_mark(&throughput, 1, now_ms);
+    now_ms += 2 * (2 * 50 + THROUGHPUT_BACKLOG_MS);
+    throughput_note(&throughput, mark, 1000000, now_ms);
+    cr_assert(has_window(500000));
+}
+
+Test(throughput, a_long_round_trip_does_not_narrow_the_window)
+{
+    store(FIRST, 1000);
+    cr_assert(has_window((uint64_t)FIRST * (2 * 1000 + THROUGHPUT_BACKLOG_MS) / 1000));
 }
 
 Test(throughput, one_stall_is_no_overload_however_many_blocks_it_delays)
@@ -62,7 +72,7 @@ Test(throughput, one_stall_is_no_overload_however_many_blocks_it_delays)
     struct throughput_mark mark;
 
     store(1000, 1);
-    mark = throughput_mark(&throughput, now_ms);
+    mark = throughput_mark(&throughput, 0, now_ms);
     now_ms += 8000;
     for (int i = 0; i < 4; i++)
         throughput_note(&throughput, mark, FIRST, now_ms++);
@@ -86,7 +96,7 @@ Test(throughput, an_overload_ends_with_a_quick_response_or_with_time)
 {
     store(FIRST, 4000);
     store(FIRST, 4000);
-    cr_assert_gt(throughput_queue_ms(&throughput, FIRST, now_ms), THROUGHPUT_TARGET_MS);
+    cr_assert_gt(throughput_queue_ms(&throughput, FIRST, now_ms), THROUGHPUT_TARGET_MS_MAX);
     cr_assert_eq(throughput_queue_ms(&throughput, FIRST, now_ms + THROUGHPUT_VALID_MS), 0);
     cr_assert_eq(verdict(0, FIRST, 1000), THROUGHPUT_TOO_LATE);
     store(FIRST, 1);
@@ -146,7 +156,7 @@ static void carry(struct link *link)
     }
     for (; link->sent < link->cut && link->sent - link->done < BLOCKS_IN_FLIGHT; link->sent++) {
         struct block *block = &blocks[link->sent];
-        enum throughput_verdict next = throughput_judge(&throughput, link->in_flight, block->bytes,
+        enum throughput_verdict next = throughput_check(&throughput, link->in_flight, block->bytes,
                                                         block->deadline_ms, now_ms);
 
         if (next == THROUGHPUT_WAIT)
@@ -158,7 +168,7 @@ static void carry(struct link *link)
         link->free_ms = max_u64(link->free_ms, now_ms) + block->bytes * 1000 / link->bytes_per_s;
         link->in_flight += block->bytes;
         block->arrives_ms = link->free_ms;
-        block->mark = throughput_mark(&throughput, now_ms);
+        block->mark = throughput_mark(&throughput, link->in_flight - block->bytes, now_ms);
     }
 }
 
