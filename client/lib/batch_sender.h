@@ -13,8 +13,8 @@
  *            reported as not stored, and the others are sent again as the same batch.
  * FORGOTTEN  A refusal may list series that the shard has forgotten. The batch is then sent again
  *            with their keys, and the caller notices nothing.
- * SERIES IDS They are used only on the connection that brought them. A batch that was built before
- *            a change of the connection is encoded again, with keys.
+ * SERIES IDS They are used only with the leader's clock that came with them. A batch that was
+ *            built under an earlier one is encoded again, with keys.
  * TYPES      After a type conflict, a batch is sent once more with the types that the program has
  *            given to its values (client/common/protocol/converted_values.h).
  * MESSAGES   Each message needs its own result. If a batch of them is rejected, and the error does

@@ -119,6 +119,9 @@ MUST_CHECK enum err client_declare_nothing(struct millrace *m, struct table *tab
 MUST_CHECK enum err client_declare_look_up(struct millrace *m, struct table *table,
                                            const struct slice *names, size_t count);
 
+/** Whether two clients are connected to sites of the same name. A restored site has a new one. */
+bool client_shares_site(const struct millrace *m, const struct millrace *other);
+
 /** ERR_INVALID: a name is not UTF-8, and m->encoding demands that. */
 MUST_CHECK enum err client_check_text(const struct millrace *m, const char *what,
                                       struct slice name);

@@ -12,7 +12,8 @@
  * from. The I/O thread does so when the oldest row has waited for `linger_ns`, but not while the
  * batch would only join a queue. So batches grow with the time that an acknowledgment takes.
  *
- * One lock guards the builders. The caller's thread rarely waits for it, since the I/O thread gives up if it is taken.
+ * One lock guards the builders. The caller's thread rarely waits for it, since the I/O thread gives
+ * up if it is taken.
  */
 #ifndef CLIENT_LIB_ROWS_H
 #define CLIENT_LIB_ROWS_H
@@ -31,9 +32,8 @@ struct rows_options {
     size_t bytes_max;
     /* Borrowed: for each shard, the generation of its valid series IDs. NULL: that is always 0. */
     const _Atomic uint32_t *generations;
-    uint64_t
-        hold_ns;    /* How much longer than `linger_ns` rows wait while their shard has no room. */
-    bool keep_tags; /* Whether to fill in batch.tags. */
+    uint64_t hold_ns; /* How much longer than `linger_ns` rows wait for a busy shard. */
+    bool keep_tags;   /* Whether to fill in batch.tags. */
     /* Takes over a batch. For each shard, batches come in the order in which they were cut. Called
      * on either thread, under the lock. */
     void (*on_batch)(void *ctx, struct batch *batch);

@@ -13,8 +13,8 @@
  * ID        All copies have the same. The leader puts it into the command's entry, and each replica
  *           remembers it (node/cluster/replica/command_history.h). So a copy of a command that has
  *           taken effect changes nothing, even under another leader.
- * SINCE     Replicas forget IDs. So a copy tells when the first copy in doubt was sent, and a leader
- *           that does not remember that far back refuses it.
+ * SINCE     Replicas forget IDs. So a copy tells when the first copy in doubt was sent, and a
+ *           leader that does not remember that far back refuses it.
  * RESULTS   While a copy is live, only a success that the group remembers ends a command. After any
  *           other result, that copy could still take effect, so the sender retries.
  *
@@ -88,8 +88,8 @@ void command_doubt(struct command *command, struct command_copy copy);
 /**
  * Append the payload of a FRAME_COMMAND for one copy.
  *
- * clock     the last reading of the receiver's clock. If it is missing or old, the copy only asks
- *           for a new one
+ * clock     the last reading of the receiver's clock. If it is missing or old, the copy only
+ *           requests a new one
  * Returns   `copy`, or zeros in that case
  */
 struct command_copy command_put(const struct command *command, const struct write_deadline *clock,

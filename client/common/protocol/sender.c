@@ -213,7 +213,6 @@ void sender_lost(struct sender *sender, uint64_t retry_at)
 {
     struct sender_item *next;
 
-    sender->generation++;
     pause(sender, retry_at);
     for (struct sender_item *item = sender->first; item != NULL && sender->sent > 0; item = next) {
         next = item->next;

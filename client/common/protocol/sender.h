@@ -30,9 +30,9 @@
  *            after it count on it. The last number is simply given to the next item.
  * GIVEN UP   The rows of an item that was reported as failed could replace later ones. So it too
  *            becomes an empty block. write_deadline.h stops the copies that were sent before.
- * SERIES IDS Once the connection is lost, or the shard has forgotten the producer, the site may be
- *            one that was made anew or rolled back. It may have given the same IDs to other series.
- *            So `generation` changes, and an ID is valid only in the one in which it was received.
+ * SERIES IDS A site that was made anew or rolled back may have given the same IDs to other series.
+ *            So an ID is valid only in the `generation` in which it was received. That changes
+ *            with the epoch, since such a site lacks the last numbers, and with the leader's clock.
  * STORED     says the same of all items before it, whatever became of their answers.
  * GAP        when probing: the shard has forgotten the producer. Nothing that is left is stored,
  *            and it gets new numbers in a higher epoch. Only an item that may be stored under its
@@ -146,8 +146,8 @@ MUST_CHECK enum err sender_opening(const struct sender *sender, uint64_t produce
 void sender_answered(struct sender *sender, struct sender_item *item, enum sender_answer answer,
                      uint64_t retry_at);
 
-/** The connection is gone, or the owner uses another. That begins a new generation, and counts as
- * SENDER_UNKNOWN for each item under way. The next item is a probe. */
+/** The connection is gone, or the owner uses another. That counts as SENDER_UNKNOWN for each item
+ * under way. The next item is a probe. */
 void sender_lost(struct sender *sender, uint64_t retry_at);
 
 /** Stop waiting for an item, and stop sending its rows. One that was never sent leaves at once. */

@@ -95,6 +95,11 @@ enum millrace_code client_open_known(const struct millrace_options *options,
     return MILLRACE_OK;
 }
 
+bool client_shares_site(const struct millrace *m, const struct millrace *other)
+{
+    return ((const struct played *)m)->site_id == ((const struct played *)other)->site_id;
+}
+
 enum millrace_code millrace_close(struct millrace *client)
 {
     names_free(client != NULL ? client->names : NULL);

@@ -224,20 +224,19 @@ Test(sender, never_sends_the_rows_of_an_item_again_after_its_timeout)
     cr_assert(sender_sends_rows(expect_next(&sender, 0, 2)));
 }
 
-Test(sender, begins_a_generation_with_each_connection_and_each_epoch)
+Test(sender, begins_a_generation_with_each_epoch)
 {
     struct sender sender;
     struct sender_item items[2];
 
     add(&sender, items, 2);
-    cr_assert_eq(sender.generation, 0);
     sender_lost(&sender, 0);
-    cr_assert_eq(sender.generation, 1);
+    cr_assert_eq(sender.generation, 0);
     (void)expect_next(&sender, 0, 1);
     cr_assert_null(sender_next(&sender, 0), "the first item on a connection goes alone");
     sender_answered(&sender, &items[0], SENDER_GAP, 0);
     cr_assert(expect_next(&sender, 0, 1)->opens);
-    cr_assert_eq(sender.generation, 2);
+    cr_assert_eq(sender.generation, 1);
 }
 
 /* The snapshot of a virtual machine is resumed, whose writer has since used more numbers. */
