@@ -440,6 +440,6 @@ uint32_t conn_now_quiet_ms(const struct conn *conn)
 
     if (uv_fileno(&conn->handle, &fd) != 0 ||
         getsockopt(fd, IPPROTO_TCP, TCP_INFO, &info, &size) != 0)
-        return UINT32_MAX;
+        return 0;
     return info.tcpi_last_data_recv;
 }

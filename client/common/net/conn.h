@@ -197,7 +197,8 @@ enum conn_now_side {
 /** What the kernel knows of the other side, also while the connection is not read. */
 enum conn_now_side conn_now_side(const struct conn *conn);
 
-/** How long ago the kernel received the last bytes of a TCP connection, whenever they were read. */
+/** How long ago the kernel received the last bytes of a TCP connection, whenever they were read.
+ * 0: it is of another kind. */
 uint32_t conn_now_quiet_ms(const struct conn *conn);
 
 #endif

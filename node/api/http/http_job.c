@@ -16,9 +16,11 @@
 #include "client/common/protocol/time_limits.h"
 #include "node/api/http/http_internal.h"
 #include "storage/base/clk.h"
+#include "storage/base/integers.h"
 
 /* A faster response is never split by a probe, even if the client has stopped sending. */
 enum { PROBE_AFTER_MS = 300 };
+enum { WATCH_EVERY_MS = 100 };
 
 /* Send the task's next piece or its error. This runs when the task wakes us, and after each
  * write. */
@@ -66,17 +68,32 @@ static void probe_client(struct http_conn *conn)
     }
 }
 
-/* A client that sends no more may have timed out while this node was frozen, or may still read. So
- * its request counts from its arrival. */
+static uint64_t now_ms(void)
+{
+    return clk_boot_ns() / NS_PER_MS;
+}
+
+/* HTTP has no deadline, so a client is awaited for a while after it was last seen to wait. That is
+ * not renewed once it has passed, as when this node was frozen, since the news that the client has
+ * left may still be on its way. One that sends no more may have left, or may still read. */
+static void watch_client(struct http_conn *conn)
+{
+    struct http_job *own = &conn->request.query.job;
+    uint64_t unseen_ms = now_ms() - own->seen_ms;
+
+    if (unseen_ms >= WATCH_EVERY_MS && unseen_ms < TIME_LIMIT_REQUEST_MS &&
+        conn_now_side(&conn->conn) == CONN_NOW_THERE)
+        own->seen_ms += unseen_ms;
+}
+
 static uint64_t awaited_until_ms(void *ctx)
 {
-    const struct http_conn *conn = ctx;
-    enum conn_now_side side = conn_now_side(&conn->conn);
-    uint32_t quiet_ms = side == CONN_NOW_SILENT ? conn_now_quiet_ms(&conn->conn) : 0;
+    struct http_conn *conn = ctx;
 
-    if (side == CONN_NOW_GONE || quiet_ms >= TIME_LIMIT_REQUEST_MS)
-        return 0;
-    return clk_boot_ns() / NS_PER_MS + TIME_LIMIT_REQUEST_MS - quiet_ms;
+    watch_client(conn);
+    return conn_now_side(&conn->conn) == CONN_NOW_GONE
+               ? 0
+               : conn->request.query.job.seen_ms + TIME_LIMIT_REQUEST_MS;
 }
 
 static void stream(struct http_conn *conn, const struct job_piece *piece)
@@ -114,6 +131,7 @@ static void pump(void *ctx)
     enum err err = conn->server->handlers.site->task_peek(own->task, &piece);
     bool failed = err != ERR_OK && err != ERR_END;
 
+    watch_client(conn);
     /* The task is kept until its last piece is written, because it accounts for the memory and
      * limits the time that the client may take to read. */
     if (own->writes || conn->sm.now != HTTP_WAITING) {
@@ -157,6 +175,8 @@ void http_job_start(struct http_conn *conn, struct job *job, const struct http_j
     enum err err = handlers->site->task_new(handlers->ctx, &with, &own->task);
 
     own->reply = *reply;
+    own->seen_ms = now_ms();
+    own->seen_ms -= min_u64(conn_now_quiet_ms(&conn->conn), own->seen_ms);
     if (err != ERR_OK)
         reply->refuse(conn, err);
     else

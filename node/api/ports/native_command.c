@@ -31,14 +31,14 @@ static bool is_late(const struct native_conn *conn, const struct command_frame *
 
 static void refuse_late(struct native_conn *conn, uint64_t number)
 {
-    struct answer answer;
+    struct answer response;
 
-    answer_set(&answer, err_set(ERR_BUSY, "the request did not reach the node in time; retry"), 0,
+    answer_set(&response, err_set(ERR_BUSY, "the request did not reach the node in time; retry"), 0,
                NATIVE_RETRY_MS);
-    answer.reason = REASON_DEADLINE;
-    answer.about = NODE_CLOCK;
-    answer.leader_ms = worker_now_ms();
-    native_send_error(conn, number, &answer);
+    response.reason = REASON_DEADLINE;
+    response.about = NODE_CLOCK;
+    response.leader_ms = worker_now_ms();
+    native_send_error(conn, number, &response);
 }
 
 /* ERR_INVALID, ERR_NO_MEMORY. */

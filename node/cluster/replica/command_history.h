@@ -5,7 +5,7 @@
  * Every replica records the ID in each entry that it applies, so any of them can lead next. A
  * leader also records those that it has proposed. Nothing is saved. Instead, the history knows from
  * when on it is complete: since the replica has loaded its state, and since the last record that
- * has made room for another.
+ * another has replaced.
  *
  * Limits   COMMAND_HISTORY_MAX records, which are searched one by one.
  * Errors   Nothing fails. A record for which there is no memory counts as forgotten.

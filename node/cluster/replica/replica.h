@@ -280,8 +280,8 @@ static inline bool replica_takes_ticket(uint16_t frame)
     return frame == FRAME_DATABASE || frame == FRAME_DELETE || frame == FRAME_FORGET ||
            frame == FRAME_CHANGE;
 }
-/** Check a command before its state machine gets it. False: the request has ended, because this node
- * does not lead, the command is late, or an earlier copy of it is or may be in the log. */
+/** Check a command before its state machine gets it. False: the request has ended, because this
+ * node does not lead, the command is late, or an earlier copy of it is or may be in the log. */
 bool replica_admit_command(struct replica *replica, struct order_request *request);
 /** Respond to FRAME_APPLIED, whichever node leads. ERR_UNAVAILABLE: the group has not started. */
 void replica_serve_applied(struct replica *replica, struct order_request *request);

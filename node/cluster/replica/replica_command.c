@@ -17,7 +17,7 @@ enum { RETRY_MS = 50 };
 
 /* ---- Peers of 0.14.0 ------------------------------------------------------------------------- */
 
-/* Such a peer sends neither a deadline nor an ID. Instead it asks for a ticket, which becomes stale
+/* Such a peer sends neither a deadline nor an ID. Instead it requests a ticket, which becomes stale
  * when the term changes, and when the leader accepts a command with that ticket, a later one or
  * none. False: the request has ended with a new ticket. */
 static bool admit_ticket(struct replica *replica, struct order_request *request)
@@ -62,12 +62,12 @@ static enum command_fate fate_of(const struct replica *replica, const struct ord
 static enum err check_command(const struct replica *replica, struct order_request *request,
                               enum command_fate fate)
 {
-    struct answer *answer = &request->route.answer;
+    struct answer *response = &request->route.answer;
 
     if (is_late(replica, request)) {
-        answer->reason = REASON_DEADLINE;
-        answer->about = replica->clock;
-        answer->leader_ms = worker_now_ms();
+        response->reason = REASON_DEADLINE;
+        response->about = replica->clock;
+        response->leader_ms = worker_now_ms();
         return err_set(ERR_BUSY, "the request did not reach the leader in time; retry");
     }
     if (fate == COMMAND_FATE_PENDING)
@@ -76,9 +76,9 @@ static enum err check_command(const struct replica *replica, struct order_reques
         return ERR_OK;
     if (!request->command.is_in_doubt)
         return err_set(ERR_BUSY, "the leader has started after this request was sent; retry");
-    answer->reason = REASON_UNTRACEABLE;
+    response->reason = REASON_UNTRACEABLE;
     return err_set(ERR_TIMEOUT,
-                   COMMAND_IN_DOUBT_TEXT ": the leader has restarted since the first attempt");
+                   COMMAND_IN_DOUBT_TEXT ": the leader no longer remembers the first attempt");
 }
 
 /* Whether the client needs nothing but the success. Other commands find their own effect. */

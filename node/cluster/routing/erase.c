@@ -253,7 +253,9 @@ static bool advance(struct erase *erase, struct leg *leg, uint64_t now_ms)
     else if (now_ms < leg->due_ms)
         return true;
     else if (leg->sm.now == PROPOSING && !renew_deadline(erase, now_ms))
-        fail(leg, err_set(ERR_TIMEOUT, "the delete was stopped, since its client no longer waits"));
+        fail(leg, err_set(ERR_TIMEOUT, "the client's timeout has ended, or it has left%s%.*s",
+                          leg->request.route.answer.code != ERR_OK ? ": " : "", ERR_DETAIL_MAX / 2,
+                          leg->request.route.answer.text));
     else
         send_request(leg);
     return true;

@@ -10,8 +10,8 @@
  * Each command is retried for up to a minute, and is then awaited on all replicas. A replica that
  * is down or three seconds behind is skipped, since it will find the command in the log.
  *
- * If the caller leaves, the delete goes on until the last deadline that it has named, so that a table
- * rarely keeps rows of two types. Later, it could remove rows that the caller has written since.
+ * If the caller leaves, the delete goes on until the last deadline that it has named, so that a
+ * table rarely keeps rows of two types. Later, it could remove rows that the caller has written.
  *
  * Owner    It frees itself. Its memory counts in BUDGET_RESULTS.
  * Thread   The worker's.

@@ -75,30 +75,30 @@ static void refuse_unlogged(struct order_request *request)
 
 static bool needs_retry(const struct order_request *request)
 {
-    const struct answer *answer = &request->route.answer;
+    const struct answer *response = &request->route.answer;
 
-    if (answer->code == ERR_OK || request->local_only || !request->sending.has_doubted)
+    if (response->code == ERR_OK || request->local_only || !request->sending.has_doubted)
         return false;
     return command_is_live(&request->command, worker_now_ms()) ||
-           (answer->reason != REASON_UNTRACEABLE &&
-            sender_answer_of(answer->code, answer->retry_ms) != SENDER_REFUSED);
+           (response->reason != REASON_UNTRACEABLE &&
+            sender_answer_of(response->code, response->retry_ms) != SENDER_REFUSED);
 }
 
 static void finish(struct order_request *request)
 {
-    struct answer *answer = &request->route.answer;
+    struct answer *response = &request->route.answer;
 
     /* A request of another node is retried there. */
-    if (answer->code != ERR_OK && request->sending.has_doubted && request->local_only) {
-        answer->reason = REASON_IN_DOUBT;
+    if (response->code != ERR_OK && request->sending.has_doubted && request->local_only) {
+        response->reason = REASON_IN_DOUBT;
     } else if (needs_retry(request)) {
-        struct answer last = *answer;
+        struct answer last = *response;
 
         answer_set(
-            answer,
+            response,
             err_set(ERR_TIMEOUT, COMMAND_IN_DOUBT_TEXT ": %.*s", ERR_DETAIL_MAX / 2, last.text), 0,
             RETRY_MS);
-        answer->reason = REASON_IN_DOUBT;
+        response->reason = REASON_IN_DOUBT;
     }
     request->route.done = request->sending.done;
     request->route.done(&request->route);
@@ -114,18 +114,18 @@ static void copy_done(struct route *route)
 {
     struct order_request *request = (struct order_request *)route;
     struct worker *worker = route->origin;
-    struct answer *answer = &route->answer;
+    struct answer *response = &route->answer;
 
     THREAD_OWNED(&worker->owner);
-    if (answer->reason == REASON_DEADLINE && route->peer != 0 && has_time_left(request)) {
+    if (response->reason == REASON_DEADLINE && route->peer != 0 && has_time_left(request)) {
         write_deadline_learn(&request->sending.clock,
-                             (struct leader_time){answer->about, answer->leader_ms},
+                             (struct leader_time){response->about, response->leader_ms},
                              worker_now_ms());
         send_copy(worker, request);
         return;
     }
-    if (answer->reason == REASON_DEADLINE && !request->local_only)
-        answer->reason = REASON_NONE; /* The asker would take it for a reading of this clock. */
+    if (response->reason == REASON_DEADLINE && !request->local_only)
+        response->reason = REASON_NONE; /* The caller would take it for a reading of this clock. */
     note_doubt(request);
     refuse_unlogged(request);
     if (!needs_retry(request) || !has_time_left(request)) {

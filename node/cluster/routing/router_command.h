@@ -6,10 +6,10 @@
  *                          '---- at the next tick ----' it is in doubt, and has time left
  *
  * A command that is in doubt is retried until its deadline, and then ends with ERR_TIMEOUT. So when
- * its asker gets a result, no copy that this node has sent can take effect any more, unless the
- * node is shutting down. Any other failure is the asker's to retry.
+ * its caller gets a result, no copy that this node has sent can take effect any more, unless the
+ * node is shutting down. Any other failure is the caller's to retry.
  *
- * Thread   The asker's worker.
+ * Thread   The caller's worker.
  */
 #ifndef NODE_CLUSTER_ROUTING_ROUTER_COMMAND_H
 #define NODE_CLUSTER_ROUTING_ROUTER_COMMAND_H

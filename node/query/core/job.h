@@ -81,6 +81,7 @@ struct job_command {
     struct slice response;
     struct slice database; /* The task checks that the client may change it. */
     struct err_note outcome;
+    bool is_in_doubt; /* It has failed, but may have been applied. A retry would be a new one. */
 };
 
 /** Rows to store. The job adds rows until job_is_full(), and then returns JOB_WRITE. The task

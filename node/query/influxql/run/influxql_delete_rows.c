@@ -206,7 +206,7 @@ static enum err step(struct job *job, struct job_env *env, enum job_next *ret_ne
 
     if (outcome->code != ERR_OK)
         return err_wrap(err_restore(outcome),
-                        "the delete may have been partially applied; retry it");
+                        "the delete may have been partially applied, so check before repeating it");
     if (deletion->waits != FOR_ROWS)
         return request_page(deletion, env, ret_next);
     deletion->place = page->next;
