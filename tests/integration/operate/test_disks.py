@@ -162,7 +162,7 @@ def test_a_limit_of_file_sizes_ends_nothing(make_cluster):
     node = cluster.nodes[0]
     cluster.start()
     assert post_rows(node, 0, 100)[0] == 204
-    assert post_noise(node, "default", START, 1000)[0] == 204
+    assert post_noise(node, "default", START, 400)[0] == 204  # The log is now beyond the limit in its first file.
     node.process.send_signal(signal.SIGXFSZ)  # The log's threads block it, others do not.
     limits = resource.prlimit(node.process.pid, resource.RLIMIT_FSIZE)
     resource.prlimit(node.process.pid, resource.RLIMIT_FSIZE, (MIB // 4, limits[1]))

@@ -179,7 +179,9 @@ def test_a_site_opens_whole_although_a_node_starts_late(tmp_path, version):
 
         late.start()
         site.wait_ready()
-        assert [node.status()["level"] for node in site.nodes] == [first.status()["speaks"]] * 3
+        wait_success(lambda: first.run("cluster", "finalize"))
+        wait_until(lambda: all(node.status()["level"] == node.status()["speaks"] for node in site.nodes),
+                   "the nodes are not at their highest level")
         wait_shrunk(late)
         site.wait_equal()
         replica_files(site)

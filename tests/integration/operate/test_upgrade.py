@@ -32,12 +32,11 @@ def test_a_site_is_upgraded_and_rolled_back_under_load(make_cluster, protocol, w
         change(node, programs)
         cluster.wait_rows(load)
         assert len(json.loads(wait_success(lambda: first.run("status", "--json")))["nodes"]) == 3
-    cluster.finalize()
-
-    # Both releases have one feature level, so finalizing has changed nothing, and a node can still be rolled back.
-    for programs in old, BIN:
+    for programs in old, BIN:  # Until the upgrade is finalized, a node can still be rolled back.
         change(third, programs)
         cluster.wait_rows(load)
+    cluster.finalize()
+    cluster.wait_rows(load)
     load.stop().verified()
     cluster.wait_equal()
 

@@ -112,7 +112,8 @@ class Plant:
         self.wait_rows("meter", "power=7")
         self.wait_success()
 
-    def night(self, scrapes=1):
+    def night(self, scrapes=2):
+        """It lasts until the gateway has found the press off. A mere restart of its server would be a real gap."""
         self.press.kill()
         self.panel.off()
         self.meter.off()

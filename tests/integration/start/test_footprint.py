@@ -2,8 +2,6 @@
 import random
 import re
 
-import pytest
-
 from harness import BIN, SEED, releases, wait_until
 from harness.disks import MIB
 from harness.rows import count_rows, post_rows
@@ -30,12 +28,11 @@ def test_a_new_node_is_small_and_reports_what_it_writes(make_cluster):
     assert "\nmillrace_disk_written_bytes_per_day " in metrics and "written_bytes_per_day" in node.status()["disk"]
 
 
-@pytest.mark.parametrize("origin", ["new", "upgraded"])
-def test_the_previous_release_and_this_one_continue_each_others_log(make_cluster, origin):
+def test_the_previous_release_and_this_one_continue_each_others_log(make_cluster):
     old = releases.programs(releases.PREVIOUS)
     site = make_cluster(nodes=1, shards=1, settings="storage: {seal_bytes: 1MiB}\n")
     node = site.nodes[0]
-    for turn, programs in enumerate((BIN, old, BIN) if origin == "new" else (old, BIN, old)):
+    for turn, programs in enumerate((old, BIN, old, BIN)):
         node.bin = programs
         site.start()
         post_large(node, 100 * turn)
