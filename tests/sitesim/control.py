@@ -83,6 +83,7 @@ class Host:
     stall_ns = Switch()  # One in twenty preemptions lasts for up to this time.
 
     sync_ns = Switch()  # What each sync takes in addition to about 1 ms. A change affects those in progress.
+    disk_bytes_per_s = Switch()  # A sync waits until earlier writes have passed at this rate. 0 is no limit.
     read_ns = Switch()  # The same for each read of a segment.
     disk_is_full = Switch()  # The disk reports no free space, though writes still succeed.
     syncs_fail = Switch()

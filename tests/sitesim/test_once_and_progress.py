@@ -10,6 +10,7 @@ from sitesim.search.faults import Injector
 from sitesim.search.healing import Inspection
 from sitesim.search.plan import Fault, Layout
 from sitesim.search.running import require, threads
+from sitesim.search.site import DATABASE
 from sitesim.search.world import World
 from sitesim.search.writer import padding
 
@@ -144,3 +145,19 @@ def test_a_torn_log_is_not_called_corrupt(world):
     check_row(world, node)
     Inspection(world).check_files(world.site)
     assert not world.findings.violations
+
+
+def test_a_statement_that_is_in_doubt_says_so(world):
+    leader, *followers = roles(world)
+    with threads() as start, HttpClient(world.site) as client:
+        for node in followers:
+            start(Injector(world).freeze, node, 20)
+        time.sleep(0.01)
+        result = client.query(leader, "CREATE DATABASE late")
+    assert "may or may not have been applied" in result.text
+
+
+def test_select_into_gets_a_short_timeout_whole(world):
+    node = roles(world)[1]
+    node.must("query", "--db", DATABASE, "--timeout", "1s", "SELECT * INTO copy FROM pump GROUP BY *")
+    assert "first" in node.must("export", "--db", DATABASE, "--table", "copy")

@@ -87,7 +87,7 @@ class Burst:
     """
     POST_BYTES = 24_000
     SETTLE_S = 15  # The first posts meet an empty queue.
-    GOODPUT_SHARE_MIN = 0.6
+    GOODPUT_SHARE_MIN = 0.3  # The lead may still be moving. test_progress.py measures the lasting rate.
 
     def __init__(self, world: World, episode: Episode) -> None:
         self.world, self.episode, self.fault = world, episode, episode.fault

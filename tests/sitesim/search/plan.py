@@ -101,8 +101,11 @@ class Layout:
     has_center: bool = False  # It needs the gateway.
     shards: int = 1
     workers: int = 1
+    seal_bytes: str = "64KiB"  # So that a short run seals segments.
     delay_s: float = 0.0001  # One way, between any two hosts.
+    far_s: float = 0  # The same for the last node's links, if it is farther away.
     sync_s: float = 0.0005
+    has_write_budget: bool = False  # That of an SD card, but with a small burst.
     preempt_one_in: int = 0
     stall_s: float = 0
 
@@ -130,7 +133,8 @@ def draw_layout(rng: random.Random) -> Layout:
                   has_gateway=shape in ("gateway", "center"), has_center=shape == "center",
                   shards=rng.choice([1, 1, 2, 4]), workers=rng.choice([1, 1, 2]),
                   delay_s=rng.choice([0.0001, 0.001, 0.004]), sync_s=rng.choice([0.0001, 0.001, 0.004]),
-                  preempt_one_in=rng.choice([0, 0, 200, 20]), stall_s=rng.choice([0, 0.001]))
+                  preempt_one_in=rng.choice([0, 0, 200, 20]), stall_s=rng.choice([0, 0.001]),
+                  far_s=rng.choice([0, 0, 0, 0.015]))
 
 
 def draw_habits(rng: random.Random) -> Habits:

@@ -18,6 +18,7 @@ DATABASE = "plant"
 HTTP_PORT, ADMIN_PORT, MQTT_PORT = 7401, 7403, 1883
 
 SETUP_SECONDS = 60
+WRITE_BUDGET = {"writes_per_day": "5GB", "writes_burst": "1MiB"}
 
 
 class Machine:
@@ -62,11 +63,11 @@ class Node(Machine):
         # It is kept, because a TLS handshake takes more CPU time than a simulated second.
         self.admin = http.client.HTTPSConnection(self.host.address, ADMIN_PORT, timeout=0.2, context=site.tls)
         self.admin_lock = threading.Lock()
-        # All timeouts are the defaults. The small sizes make a short run seal segments.
+        # All timeouts are the defaults.
         self.config.write_text(json.dumps({
             "node": {"data_dir": str(self.data)}, "workers": site.layout.workers, "listen": {"admin_host": "0.0.0.0"},
-            "mqtt": {"port": MQTT_PORT, "database": DATABASE}, "storage": {"seal_bytes": "64KiB"},
-            "log": {"file_bytes": "32MiB"}}))
+            "mqtt": {"port": MQTT_PORT, "database": DATABASE}, "storage": {"seal_bytes": site.layout.seal_bytes},
+            "log": {"file_bytes": "32MiB", **(WRITE_BUDGET if site.layout.has_write_budget else {})}}))
 
     def set_up(self, *command: object) -> None:
         """Without systemd, `init` and `join` run twice: before the node's start, and after it."""

@@ -40,7 +40,8 @@ class World:
 
     def set_conditions(self) -> None:
         for one, other in itertools.combinations([node.host for node in self.nodes] + self.client_hosts, 2):
-            self.link(one, other).delay_ns = nanoseconds(self.layout.delay_s)
+            is_far = self.layout.far_s and self.site.nodes[-1].host in (one, other)
+            self.link(one, other).delay_ns = nanoseconds(self.layout.far_s if is_far else self.layout.delay_s)
         for node in self.nodes:
             node.host.sync_ns = nanoseconds(self.layout.sync_s)
             node.host.preempt_one_in = self.layout.preempt_one_in
@@ -51,7 +52,7 @@ class World:
 
     def commit_s(self) -> float:
         """A generous time for a write to a healthy site, which is forwarded once."""
-        return 6 * self.layout.delay_s + 3 * self.sync_s() + 10 * self.layout.stall_s
+        return max(6 * self.layout.delay_s, 10 * self.layout.far_s) + 3 * self.sync_s() + 10 * self.layout.stall_s
 
     def link(self, one: control.Host, other: control.Host) -> control.Link:
         return self.links.setdefault(frozenset((one.address, other.address)), control.Link(one, other))

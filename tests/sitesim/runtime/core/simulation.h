@@ -44,6 +44,7 @@ enum { SIMULATION_CORES = 2, SIMULATION_TEXT_SIZE = 512 };
     X(preempt_one_in)        \
     X(stall_ns)              \
     X(sync_ns)               \
+    X(disk_bytes_per_s)      \
     X(read_ns)               \
     X(disk_is_full)          \
     X(syncs_fail)            \
@@ -53,6 +54,7 @@ enum { SIMULATION_CORES = 2, SIMULATION_TEXT_SIZE = 512 };
 
 struct host {
     HOST_SWITCHES(SWITCH_MEMBER)
+    int64_t written_ns; /* When the disk will have taken all writes so far. */
 };
 
 struct simulation {

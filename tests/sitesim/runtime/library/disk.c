@@ -49,6 +49,14 @@ static bool is_zero(const struct iovec *part)
     return part->iov_len > 0 && bytes[0] == 0 && memcmp(bytes, bytes + 1, part->iov_len - 1) == 0;
 }
 
+static void occupy(struct host *host, int64_t size)
+{
+    if (host->written_ns < simulation->now_ns)
+        host->written_ns = simulation->now_ns;
+    if (host->disk_bytes_per_s > 0)
+        host->written_ns += size * NS_PER_S / host->disk_bytes_per_s;
+}
+
 long disk_write(int fd, const struct iovec *parts, int count, int64_t offset)
 {
     struct stat file = {0};
@@ -67,6 +75,7 @@ long disk_write(int fd, const struct iovec *parts, int count, int64_t offset)
         /* A node fills each new log file with zeros. A hole reads the same, and takes no memory. */
         if (offset >= file.st_size && count == 1 && is_zero(parts))
             return KERNEL(ftruncate, fd, offset + size) == 0 ? size : -ENOSPC;
+        occupy(self_host(), size);
     }
     if (offset == DISK_AT_POSITION)
         return KERNEL(writev, fd, parts, count);
@@ -145,6 +154,7 @@ HOOK(int, fsync, int fd)
     is_file = is_journaled(fd, S_IFREG, &status);
     if (is_file)
         mark = journal_mark(&status);
+    delay(host->written_ns, &(int64_t){0});
     delay(self_after(SYNC_MIN_NS + simulation_draw(SYNC_JITTER_NS)), &host->sync_ns);
     if (host->syncs_fail)
         return hook_status(-EIO);

@@ -1,0 +1,180 @@
+"""Writers make progress behind long and thin links, and under overload. Each test prints its figure."""
+import itertools
+import random
+import subprocess
+import threading
+import time
+
+import pytest
+
+from harness import BIN
+from sitesim.search import library, operations
+from sitesim.search.clients import CLIENTS, HttpClient, Outcome, series_of
+from sitesim.search.faults import Injector
+from sitesim.search.gateway import Gateway
+from sitesim.search.plan import Fault, Habits, Layout
+from sitesim.search.running import nanoseconds, now, sleep_until, start_thread, threads
+from sitesim.search.world import GATEWAY_HOST, World
+from sitesim.search.writer import Writer, padding
+
+pytestmark = pytest.mark.simulated
+
+
+def in_sweep(*values):
+    return pytest.param(*values, marks=pytest.mark.sweep)
+
+
+def new_world(**layout):
+    world = World(Layout(**layout))
+    operations.declare_fields(world)
+    return world
+
+
+@pytest.mark.parametrize("round_trip_s", [in_sweep(0.001), in_sweep(0.03), 0.1, in_sweep(0.3), in_sweep(1)])
+def test_the_wait_of_a_steady_writer_is_a_few_round_trips(round_trip_s):
+    world, rate, seconds = new_world(shards=4), 2000, 6 + 10 * round_trip_s
+    for node in world.site.nodes:
+        world.link(world.writers_host, node.host).delay_ns = nanoseconds(round_trip_s / 2)
+    with world.writers_host:
+        connection = library.Connection(world.site.connection_string(world.site.nodes[0], 30) + "&connect-timeout=15s")
+        connection.write_lines("".join(f"pump,id={at} v=0i 1\n" for at in range(50)))
+        connection.flush()
+        began, longest = now(), 0
+        for count in range(0, round(rate * seconds), 4):
+            sleep_until(began + count / rate)
+            for at in range(count, count + 4):
+                connection.write_lines(f"pump,id={at % 50} v=1i {at + 2}\n")
+            counts = connection.counts()
+            longest = max(longest, counts.rows_written - counts.rows_acknowledged)
+        connection.flush()
+        assert connection.counts().rows_failed == 0
+        connection.close()
+    print(f"figure: the backlog was at most the rows of {longest / rate:.3f} s")
+    assert longest / rate <= 4 * round_trip_s + 0.05
+
+
+class Overload:
+    """Clients that each send one large request after another, through links or disks that cannot take them all."""
+    BYTES_PER_S, REQUEST_BYTES = 250_000, 64_000
+    FITTING = 10 * BYTES_PER_S // REQUEST_BYTES  # So many requests get through within their time.
+    SETTLE_S, MEASURE_S = 20, 60
+
+    def __init__(self, port, bottleneck):
+        self.world, self.port = new_world(shards=2, seal_bytes="64MiB"), port
+        site = self.world.site
+        self.node = next(node for node in site.nodes if node is not site.leader())
+        for one, other in itertools.combinations(site.nodes, 2):
+            if bottleneck == "disks":
+                one.host.disk_bytes_per_s = other.host.disk_bytes_per_s = self.BYTES_PER_S
+            elif bottleneck == "links" or self.node in (one, other):
+                self.world.link(one.host, other.host).bytes_per_s = self.BYTES_PER_S
+
+    def send(self, number, end, acknowledged):
+        rng, times = random.Random(number), range(self.world.first_time, self.world.first_time + 1)
+        with self.world.writers_host, CLIENTS[self.port](self.world.site) as client:
+            while now() < end:
+                operation = operations.begin(self.world, f"s{number}", times, padding=padding(rng, self.REQUEST_BYTES))
+                try:
+                    client.connect(self.node)
+                except OSError:
+                    time.sleep(1)
+                    continue
+                if client.send(operation, self.node).outcome is Outcome.ACKNOWLEDGED:
+                    acknowledged.append(now())
+                else:
+                    time.sleep(2 + rng.random())
+
+    def goodput(self, clients):
+        """The acknowledged bytes, as a share of what one link or disk takes."""
+        settled, acknowledged = now() + self.SETTLE_S, []
+        with threads() as start:
+            for number in range(clients):
+                start(self.send, number, settled + self.MEASURE_S, acknowledged)
+        for node in self.world.site.nodes:
+            assert node.process.poll() is None, "\n".join(node.log_lines()[-30:])
+        count = sum(settled <= moment < settled + self.MEASURE_S for moment in acknowledged)
+        return count * self.REQUEST_BYTES / (self.MEASURE_S * self.BYTES_PER_S)
+
+
+@pytest.mark.sweep
+@pytest.mark.parametrize("factor", [3, 10])
+@pytest.mark.parametrize("port, bottleneck", [
+    *itertools.product(("http", "mqtt"), ("follower", "links", "disks")), ("library", "links"), ("library", "disks")])
+def test_overload_does_not_lower_the_rate(port, bottleneck, factor):
+    """The target is 80%. If all links are full, the lead moves until each node has failed at it, which costs more."""
+    share = Overload(port, bottleneck).goodput(factor * Overload.FITTING)
+    print(f"figure: acknowledged rows have used {share:.0%} of the rate")
+    assert share >= (0.5 if bottleneck == "links" else 0.8)
+
+
+class BusyGateway(Gateway):
+    """It scrapes 3,000 series with long keys, which take about half of 64 kbit/s once the site knows them."""
+    EVERY_S, SERIES = 5, 3000
+    IDS = [random.Random(at).randbytes(32).hex() for at in range(75)]
+
+    def samples(self):
+        rng = random.Random(self.scrapes)
+        return "".join(f'box_{table}{{id="/docker/{id}",name="line-{at}"}} {rng.randrange(1000)}\n'
+                       for table in range(self.SERIES // len(self.IDS)) for at, id in enumerate(self.IDS))
+
+    def backlog(self, site):
+        """In scrapes."""
+        with HttpClient(site) as client:
+            counts = series_of(client.query(site.nodes[0], "SELECT count(*) FROM /box_/"))
+        return self.scrapes - sum(each["values"][0][1] for each in counts) / self.SERIES
+
+
+def test_a_gateway_on_a_thin_link_catches_up_after_an_outage():
+    world = new_world(data_nodes=1, shards=4)
+    gateway = BusyGateway(GATEWAY_HOST, world.site, None)
+    link = world.link(gateway.host, world.site.nodes[0].host)
+    time.sleep(15)
+    link.delay_ns, link.bytes_per_s = nanoseconds(0.05), 8000
+    time.sleep(15)
+    assert gateway.backlog(world.site) <= 1
+    with world.setting([link], "packets_left", 0):
+        time.sleep(8)
+    repaired = now()
+    while (backlog := gateway.backlog(world.site)) > 1 and now() < repaired + 120:
+        time.sleep(3)
+    print(f"figure: the backlog is {backlog:.1f} scrapes after {now() - repaired:.0f} s")
+    assert backlog <= 1
+
+
+@pytest.mark.sweep
+def test_steady_writers_keep_up_under_a_write_budget():
+    """The budget is that of an SD card whose burst is spent. `millrace write` and a gateway write side by side."""
+    world, rate, seconds = new_world(shards=4, has_write_budget=True), 2000, 60
+    first = world.site.nodes[0]
+    gateway = BusyGateway(GATEWAY_HOST, world.site, None)
+    with world.writers_host:
+        writer = subprocess.Popen([BIN / "millrace", "write"], stdin=subprocess.PIPE, bufsize=0,
+                                  env={"MILLRACE_NODE": world.site.connection_string(first, 30)})
+    began = now()
+    for count in range(0, rate * seconds, 20):
+        sleep_until(began + count / rate)
+        writer.stdin.write("".join(f"pump,id={at % 50} v=1i {at + 1}\n" for at in range(count, count + 20)).encode())
+    writer.stdin.close()
+    assert writer.wait() == 0
+    print(f"figure: all rows were stored {now() - began - seconds:.1f} s after the last was written")
+    assert now() - began < seconds + 5
+    assert gateway.backlog(world.site) <= 1
+
+
+FAULTS = {"cut": dict(reach="one peer"), "loss": dict(amount=15, reach="peers"), "stalls": dict(amount=0.19),
+          "thin link": dict(amount=16_000, reach="peers"), "slow link": dict(amount=0.1, reach="peers"),
+          "lost large packets": dict(amount=1000, reach="peers"), "slow disk": dict(amount=0.2), "kill": {},
+          "pause": {}, "failing syncs": {}, "full disk": {}, "wrong clock": dict(amount=86400)}
+
+
+@pytest.mark.sweep
+@pytest.mark.parametrize("first, second", itertools.product(FAULTS, repeat=2))
+def test_the_healthy_nodes_go_on_after_an_earlier_fault(first, second):
+    """Each fault hits the leader of the moment, and one node is 30 ms away. The injector checks the progress."""
+    world = new_world(shards=2, far_s=0.015)
+    injector, habits = Injector(world), Habits("http", pause_s=0.7, delete_share=0, new_field_share=0, timeout_s=30)
+    start_thread(Writer(world, "a", habits, 1).run, threading.Event())
+    injector.inject(Fault(first, 0, 7, "leader", **FAULTS[first]))
+    time.sleep(3)
+    injector.inject(Fault(second, 0, 16, "leader", **FAULTS[second]))
+    assert not world.findings.violations
