@@ -8,6 +8,7 @@
  */
 #include <stdio.h>
 
+#include "node/api/http/http_database.h"
 #include "node/api/http/http_internal.h"
 #include "storage/base/clk.h"
 

@@ -109,14 +109,6 @@ struct http_write {
     struct err_note failed;
 };
 
-/** Find the database of the write (http_database.c). `name` has room for a URL. ERR_INVALID;
- * ERR_END: ask again; the errors of find_policy() that may pass. */
-MUST_CHECK enum err http_database_read(struct http_conn *conn, char *name);
-/** Replace the name of a database with the storage name of the policy in `rp`. The same errors. */
-MUST_CHECK enum err http_database_resolve(struct http_conn *conn, char *name);
-/** How long the write has waited for its policy. */
-uint64_t http_database_held_ms(const struct http_conn *conn);
-
 void http_write_begin(struct http_conn *conn);
 void http_write_body(struct http_conn *conn, const char *text, size_t size);
 void http_write_end(struct http_conn *conn);

@@ -15,6 +15,7 @@
 #include <stdio.h>
 #include <strings.h>
 
+#include "node/api/http/http_database.h"
 #include "node/api/http/http_form.h"
 #include "node/api/http/http_internal.h"
 #include "node/api/http/http_promql.h"

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "client/common/formats/line_protocol.h"
+#include "node/api/http/http_database.h"
 #include "node/api/http/http_internal.h"
 #include "node/api/http/http_report.h"
 #include "storage/base/crc32c.h"
