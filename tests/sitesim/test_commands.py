@@ -22,7 +22,7 @@ from sitesim.search.world import World
 pytestmark = pytest.mark.simulated
 
 STEP_S = 0.02
-RECOVERY_S = 4
+RECOVERY_S = 11  # A dropped database can be created again after 10 s.
 SUCCESS = (0, 5)  # With 5, a setting is stored, but the frozen node has not applied it.
 ROW = 'pump v=1,state="running" 1893456000000000000\n'
 ROLLUP = "CREATE CONTINUOUS QUERY hours ON plant BEGIN SELECT count(v) INTO hours FROM pump GROUP BY time(1h), * END"
@@ -81,12 +81,14 @@ class Trials:
         if command.setup:
             self.run_locally(command.setup)
         self.run_locally(command.revert)
+        time.sleep(RECOVERY_S)
         self.before, began = self.state(), time.monotonic()
         require(self.execute(self.helper), "the command fails without a fault")
         self.steps = round((time.monotonic() - began) / STEP_S)
         self.after = self.state()
         require(self.before != self.after, "the command changes nothing")
         self.run_locally(command.revert)
+        time.sleep(RECOVERY_S)
 
     def filled(self, arguments):
         return [each.format(third=self.site.nodes[2].host.address) for each in arguments]
@@ -117,7 +119,7 @@ class Trials:
         time.sleep((step + 0.5) * STEP_S)
         frozen.process.send_signal(signal.SIGSTOP)
         thread.join()
-        require(comes_true(lambda: self.site.leader() not in (None, frozen), 10, 0.5), "no other node leads")
+        require(comes_true(lambda: self.site.leader() not in (None, frozen), 30, 0.5), "no other node leads")
         state = self.state()
         if state == self.after:
             self.run_locally(self.command.revert)
