@@ -80,6 +80,12 @@ bool replica_leads(const struct replica *replica)
     return leads;
 }
 
+void group_state(const struct group *group, struct group_state *ret_state)
+{
+    (void)group;
+    *ret_state = (struct group_state){0};
+}
+
 bool replica_can_read(const struct replica *replica, struct answer *ret_answer)
 {
     (void)replica;

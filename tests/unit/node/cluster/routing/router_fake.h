@@ -87,6 +87,17 @@ void group_state(const struct group *group, struct group_state *ret_state)
     *ret_state = (struct group_state){.term = led_term};
 }
 
+static void (*on_propose)(struct buf *entry); /* NULL: nothing may be proposed. */
+
+enum err replica_propose(struct replica *replica, struct buf *entry, uint64_t *ret_index)
+{
+    (void)replica;
+    cr_assert(on_propose != NULL);
+    on_propose(entry);
+    *ret_index = 1;
+    return ERR_OK;
+}
+
 void shard_write(struct shard *shard, struct write_request *request)
 {
     (void)shard;

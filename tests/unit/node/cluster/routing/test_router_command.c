@@ -58,14 +58,17 @@ static unsigned effects, results;
 static enum err shard_says = ERR_END; /* Anything else ends a request without an entry. */
 static struct answer result;
 
-enum err replica_propose(struct replica *replica, struct buf *entry, uint64_t *ret_index)
+void shard_query(struct shard *shard, struct query_request *request)
 {
-    (void)replica;
+    (void)shard;
+    answer_here(&request->route);
+}
+
+static void propose(struct buf *entry)
+{
     cr_assert_eq(results, 0, "it takes effect after its result");
     cr_assert(proposed == NULL && effects == 0, "it takes effect twice");
     proposed = buf_ref(entry);
-    *ret_index = 1;
-    return ERR_OK;
 }
 
 static void execute(struct order_request *request)
@@ -160,6 +163,7 @@ static void set_up(void)
 {
     leader->clock = 77;
     on_delete = execute;
+    on_propose = propose;
 }
 
 static void tear_down(void)
@@ -288,7 +292,7 @@ static void take_random_step(uint64_t *seed, bool is_frozen)
         command_history_reset(&leader->history, now_ms++);
 }
 
-/* replica_propose() above has the assertions on when and how often it takes effect. */
+/* propose() above has the assertions on when and how often it takes effect. */
 Test(router_command, a_command_takes_effect_at_most_once_and_never_after_its_result)
 {
     uint64_t seed = seed_of_run("router command");

@@ -57,6 +57,18 @@ void worker_teach_cutoff(struct worker *from, struct worker *to, struct slice na
 static enum err propose_says;
 static struct buf *proposed;
 
+void group_state(const struct group *group, struct group_state *ret_state)
+{
+    (void)group;
+    *ret_state = (struct group_state){0};
+}
+
+bool replica_can_read(const struct replica *of, struct answer *ret_response)
+{
+    (void)of, (void)ret_response;
+    return true;
+}
+
 bool replica_can_propose(const struct replica *of, struct answer *ret_answer)
 {
     (void)of;
