@@ -64,6 +64,12 @@ void shard_query(struct shard *shard, struct query_request *request)
     answer_here(&request->route);
 }
 
+void worker_pool(struct worker *of, struct pool_job *job)
+{
+    (void)of, (void)job;
+    cr_assert_fail("a command needs no other thread");
+}
+
 static void propose(struct buf *entry)
 {
     cr_assert_eq(results, 0, "it takes effect after its result");

@@ -57,6 +57,12 @@ void worker_teach_cutoff(struct worker *from, struct worker *to, struct slice na
 static enum err propose_says;
 static struct buf *proposed;
 
+bool group_is_ready(const struct group *group)
+{
+    (void)group;
+    return true;
+}
+
 void group_state(const struct group *group, struct group_state *ret_state)
 {
     (void)group;
