@@ -57,7 +57,7 @@ struct call {
     struct session *session;
     uint64_t request;
     struct command command;
-    struct command_copy copy; /* The one that is under way. */
+    struct command_copy copy; /* The one that is in flight. */
     bool has_failed;          /* It ends with `result` once no copy is live. */
 
     _Atomic bool canceled; /* Relaxed. The caller has given up, and waits only for `done`. */

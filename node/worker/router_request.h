@@ -123,7 +123,7 @@ struct order_request;
 /** The state of a command's sender; for node/cluster/routing/router_command.c alone. */
 struct order_sending {
     void (*send)(struct worker *worker, struct order_request *request);
-    void (*done)(struct route *route); /* The asker's. */
+    void (*done)(struct route *route); /* The caller's. */
     struct write_deadline clock;
     uint64_t clock_server;    /* The node whose clock that is. */
     uint64_t began_ms;        /* When the latest copy was made. */
@@ -144,7 +144,7 @@ struct order_request {
     bool local_only;      /* Answer ERR_NOT_LEADER instead of asking the node that leads. */
     struct bytes answer;  /* Owned. The result: the payload of the answer's frame. */
     struct order_ticket ticket;
-    /* router_order() makes one for a request that needs it. An asker may bring its own, with a
+    /* router_order() makes one for a request that needs it. A caller may bring its own, with a
      * deadline of its choice, and keep it for a retry. */
     struct command command;
     uint64_t clock; /* The leader's clock that another node has set its times by; 0: none has. */

@@ -147,7 +147,7 @@ void sender_answered(struct sender *sender, struct sender_item *item, enum sende
                      uint64_t retry_at);
 
 /** The connection is gone, or the owner uses another. That counts as SENDER_UNKNOWN for each item
- * under way. The next item is a probe. */
+ * in flight. The next item is a probe. */
 void sender_lost(struct sender *sender, uint64_t retry_at);
 
 /** Stop waiting for an item, and stop sending its rows. One that was never sent leaves at once. */

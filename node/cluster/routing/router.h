@@ -12,7 +12,7 @@
  *            done(), always exactly once, on the asker's worker. A request that went over a link is
  *            found again by its number: worker (8 bits), slot (24), generation (32).
  *            A link that breaks, a new leader, or its deadline end it with ERR_UNAVAILABLE or
- *            ERR_TIMEOUT: then it is unknown whether it was carried out, and the asker asks again,
+ *            ERR_TIMEOUT: then it is unknown whether it was carried out, and the caller retries,
  *            a writer with the same sequence.
  * COMMANDS   Orders that change state take effect at most once (router_command.h).
  */
