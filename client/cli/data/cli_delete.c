@@ -1,6 +1,5 @@
 /* cli_delete.c - `millrace delete`: delete rows or values. */
 #include <errno.h>
-#include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
 #include <strings.h>
@@ -48,17 +47,6 @@ static void cli_delete_fields_fini(struct cli_delete_fields *fields)
 {
     bytes_fini(&fields->conditions);
     bytes_fini(&fields->filter);
-}
-
-/* ---- InfluxQL ------------------------------------------------------------------------------ */
-
-static void put_time(struct bytes *out, const char *op, int64_t time_ns)
-{
-    char text[64];
-
-    (void)snprintf(text, sizeof text, "time %s %" PRId64 "%s", op, time_ns,
-                   time_ns > INT64_MIN ? "ns" : "");
-    bytes_put_text(out, text);
 }
 
 /* ---- Conditions ---------------------------------------------------------------------------- */
@@ -166,38 +154,6 @@ static int cli_delete_fields_add(struct cli_delete_fields *fields, const char *c
 
 /* ---- The statement ------------------------------------------------------------------------- */
 
-/* Append what precedes a condition of the WHERE clause that begins at `start`. */
-static void put_joint(struct bytes *out, size_t start)
-{
-    bytes_put_text(out, out->size == start ? " WHERE " : " AND ");
-}
-
-static void put_where(struct bytes *out, const struct cli_select *rows,
-                      const struct cli_delete_fields *fields)
-{
-    size_t start = out->size;
-
-    for (size_t i = 0; i < rows->conditions.count; i++) {
-        put_joint(out, start);
-        cli_impact_quote(out, '"', slice_from_text(rows->where[i].tag));
-        bytes_put_text(out, "::tag ");
-        bytes_put_text(out, rows->where[i].op);
-        cli_impact_quote(out, '\'', slice_from_text(rows->where[i].value));
-    }
-    if (rows->has_from) {
-        put_joint(out, start);
-        put_time(out, ">=", rows->from_ns);
-    }
-    if (rows->has_to) {
-        put_joint(out, start);
-        put_time(out, "<", rows->to_ns);
-    }
-    if (fields->conditions.size > 0) {
-        put_joint(out, start);
-        bytes_put(out, fields->conditions.data, fields->conditions.size);
-    }
-}
-
 static struct bytes statement_of(const struct millrace *m, const struct cli_select *rows,
                                  const struct cli_delete_fields *fields)
 {
@@ -208,11 +164,7 @@ static struct bytes statement_of(const struct millrace *m, const struct cli_sele
         bytes_put_text(&text, "FIELD ");
         cli_impact_quote(&text, '"', slice_from_text(fields->field));
     }
-    bytes_put_text(&text, " FROM ");
-    cli_impact_quote(&text, '"', slice_from_text(m->database));
-    bytes_put_text(&text, "..");
-    cli_impact_quote(&text, '"', slice_from_text(rows->table));
-    put_where(&text, rows, fields);
+    cli_impact_put_rows(&text, m, rows, bytes_text(&fields->conditions));
     return text;
 }
 

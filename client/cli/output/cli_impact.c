@@ -1,5 +1,6 @@
 #include "client/cli/output/cli_impact.h"
 
+#include <inttypes.h>
 #include <stdio.h>
 
 #include "client/cli/common/cli.h"
@@ -31,6 +32,61 @@ void cli_impact_quote(struct bytes *out, char mark, struct slice text)
         bytes_put(out, text.data[i] == '\n' ? "n" : &text.data[i], 1);
     }
     bytes_put(out, &mark, 1);
+}
+
+static void put_time(struct bytes *out, const char *op, int64_t time_ns)
+{
+    char text[64];
+
+    (void)snprintf(text, sizeof text, "time %s %" PRId64 "%s", op, time_ns,
+                   time_ns > INT64_MIN ? "ns" : "");
+    bytes_put_text(out, text);
+}
+
+/* Append what precedes a condition of the WHERE clause that begins at `start`. */
+static void put_joint(struct bytes *out, size_t start)
+{
+    bytes_put_text(out, out->size == start ? " WHERE " : " AND ");
+}
+
+void cli_impact_put_rows(struct bytes *out, const struct millrace *m, const struct cli_select *rows,
+                         struct slice conditions)
+{
+    size_t start;
+
+    bytes_put_text(out, " FROM ");
+    cli_impact_quote(out, '"', slice_from_text(m->database));
+    bytes_put_text(out, "..");
+    cli_impact_quote(out, '"', slice_from_text(rows->table));
+    start = out->size;
+    for (size_t i = 0; i < rows->conditions.count; i++) {
+        put_joint(out, start);
+        cli_impact_quote(out, '"', slice_from_text(rows->where[i].tag));
+        bytes_put_text(out, "::tag ");
+        bytes_put_text(out, rows->where[i].op);
+        cli_impact_quote(out, '\'', slice_from_text(rows->where[i].value));
+    }
+    if (rows->has_from) {
+        put_joint(out, start);
+        put_time(out, ">=", rows->from_ns);
+    }
+    if (rows->has_to) {
+        put_joint(out, start);
+        put_time(out, "<", rows->to_ns);
+    }
+    if (conditions.size > 0) {
+        put_joint(out, start);
+        bytes_put(out, conditions.data, conditions.size);
+    }
+}
+
+struct bytes cli_impact_delete_of(const struct millrace *m, const struct cli_select *rows)
+{
+    struct bytes text = {0};
+
+    bytes_put_text(&text, "DELETE ");
+    cli_impact_put_rows(&text, m, rows, slice_from_text(""));
+    return text;
 }
 
 static enum cli_impact impact_of(struct slice effect)

@@ -12,6 +12,7 @@
 
 #include <stdbool.h>
 
+#include "client/cli/common/cli_select.h"
 #include "client/millrace.h"
 #include "storage/base/bytes.h"
 
@@ -25,6 +26,13 @@ enum cli_impact {
 
 /** Append a name in double quotes, or a string in single ones, as InfluxQL spells it. */
 void cli_impact_quote(struct bytes *out, char mark, struct slice text);
+
+/** Append the FROM and WHERE clauses of a selection in the client's policy. Its conditions must
+ * have been parsed. `conditions` has further ones in InfluxQL, or is empty. */
+void cli_impact_put_rows(struct bytes *out, const struct millrace *m, const struct cli_select *rows,
+                         struct slice conditions);
+/** The DELETE of such a selection. The caller owns it. */
+struct bytes cli_impact_delete_of(const struct millrace *m, const struct cli_select *rows);
 
 /** Print the report for a statement, which is given without EXPLAIN, and free the statement. Unless
  * `yes` is set, it waits up to the client's timeout for a shard that does not respond. */
