@@ -10,6 +10,7 @@
 #include "storage/base/clk.h"
 #include "storage/base/integers.h"
 #include "storage/text/amount.h"
+#include "storage/text/shell_word.h"
 
 enum { EXIT_USAGE = 2, SERIES_DEFAULT = 100000, DEVICE_SERIES_DEFAULT_MAX = 100 };
 
@@ -616,17 +617,14 @@ int plan_parse(int argc, char **argv, struct plan *ret_plan)
 
 static void print_word(FILE *out, const char *word)
 {
-    bool plain = word[0] != '\0';
+    struct bytes quoted = {0};
 
-    for (const char *at = word; *at != '\0'; at++)
-        plain = plain && (isalnum((unsigned char)*at) || strchr("-_.,:/=", *at) != NULL);
-    fputs(plain ? " " : " '", out);
-    for (; *word != '\0'; word++) {
-        if (*word == '\'')
-            fputs("'\\'", out);
-        fputc(*word, out);
-    }
-    fputs(plain ? "" : "'", out);
+    shell_word_put(&quoted, slice_from_text(word));
+    if (quoted.failed)
+        fputs(" ...", out);
+    else
+        (void)fwrite(quoted.data, 1, quoted.size, out);
+    bytes_fini(&quoted);
 }
 
 void plan_print_command(FILE *out, int argc, char **argv)

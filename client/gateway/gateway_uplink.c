@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "client/gateway/gateway_destination.h"
 #include "client/lib/client.h"
 #include "client/lib/client_policy.h"
 #include "client/uplink/send/uplink_audit.h"
@@ -70,12 +71,13 @@ struct gateway_uplink {
     struct trouble site_trouble, target_trouble;
     struct uplink_report report;
     uint64_t tick_ns, policy_ns, report_ns;
-    uint64_t failing_ns;   /* Since when the target has failed under this lease, or 0. */
-    uint64_t claimed_page; /* The last page before this claim. */
-    bool was_brief;        /* The last claim ended before its site's status was polled twice. */
-    bool has_succeeded;    /* The target has worked under this lease. */
-    bool reopen;           /* The site must be opened again. */
-    bool offered;          /* The lease was released because either end fails. */
+    uint64_t destination_ns; /* When to store the destination; UINT64_MAX once that is done. */
+    uint64_t failing_ns;     /* Since when the target has failed under this lease, or 0. */
+    uint64_t claimed_page;   /* The last page before this claim. */
+    bool was_brief;          /* The last claim ended before its site's status was polled twice. */
+    bool has_succeeded;      /* The target has worked under this lease. */
+    bool reopen;             /* The site must be opened again. */
+    bool offered;            /* The lease was released because either end fails. */
     uint64_t rows, deletes, errors; /* `rows` and `deletes` count only earlier senders. */
     char verified[MARK_TEXT_MAX + 1], renamed[MARK_TEXT_MAX + 1];
 };
@@ -394,10 +396,25 @@ static void report_to_center(struct gateway_uplink *uplink, bool can_read_site)
     json_decref(status);
 }
 
+/* Rows flow without it, so a failure only leads to another attempt. */
+static void store_destination(struct gateway_uplink *uplink)
+{
+    if (clk_now_ns() < uplink->destination_ns)
+        return;
+    uplink->destination_ns = UINT64_MAX;
+    if (gateway_destination_store(&uplink->site.source, uplink->config, &uplink->target->state) ==
+        ERR_OK)
+        return;
+    log_debug("uplink=%s could not store its destination: %s", uplink->name, err_detail());
+    uplink->destination_ns = clk_now_ns() + MS(UPLINK_REPORT_POLL_MS);
+}
+
 /* Each claim is a contact, so the center would see no fault in an uplink that fails right after
  * it. After a brief claim, the next one therefore begins with a report. */
 static void begin_reports(struct gateway_uplink *uplink)
 {
+    uplink->destination_ns = 0;
+    store_destination(uplink);
     uplink_report_reset(&uplink->report);
     uplink->report_ns = clk_now_ns() + (uplink->was_brief ? 0 : MS(FIRST_REPORT_MS));
     report_to_center(uplink, true);
@@ -414,6 +431,8 @@ static void tick(struct gateway_uplink *uplink)
     watch_target(uplink, &status);
     tend_audit(uplink, &status);
     publish(uplink, &status);
+    if (uplink->target->state.claimed)
+        store_destination(uplink);
     report_to_center(uplink, status.site_error.code != ERR_TIMEOUT);
 }
 

@@ -65,3 +65,14 @@ void quoted_text_csv(struct bytes *out, char prefix, struct slice text)
     }
     bytes_put_u8(out, '"');
 }
+
+void quoted_text_influxql(struct bytes *out, char mark, struct slice text)
+{
+    bytes_put(out, &mark, 1);
+    for (size_t i = 0; i < text.size; i++) {
+        if (text.data[i] == mark || text.data[i] == '\\' || text.data[i] == '\n')
+            bytes_put_u8(out, '\\');
+        bytes_put(out, text.data[i] == '\n' ? "n" : &text.data[i], 1);
+    }
+    bytes_put(out, &mark, 1);
+}

@@ -1,5 +1,5 @@
 /*
- * quoted_text.h - appends text in double quotes, escaped for JSON or CSV.
+ * quoted_text.h - appends text in quotes, escaped for JSON, CSV or InfluxQL.
  *
  * The text may contain any bytes. A failed allocation sets `out->failed` (bytes.h).
  *
@@ -20,5 +20,8 @@ void quoted_text_json_raw(struct bytes *out, struct slice text);
 
 /** A quoted cell (RFC 4180). `prefix`, unless it is NUL, is inserted after the opening quote. */
 void quoted_text_csv(struct bytes *out, char prefix, struct slice text);
+
+/** An InfluxQL name if `mark` is a double quote, or a string if it is a single one. */
+void quoted_text_influxql(struct bytes *out, char mark, struct slice text);
 
 #endif

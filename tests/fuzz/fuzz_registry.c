@@ -5,6 +5,7 @@
  */
 #include "client/common/protocol/registry_claim.h"
 #include "client/common/protocol/registry_hops.h"
+#include "client/common/protocol/uplink_destination.h"
 #include "client/uplink/uplink_record.h"
 #include "storage/base/check.h"
 
@@ -32,6 +33,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     struct reader input = reader_on(data, size);
     struct registry registry = {0};
     struct registry_request request;
+    struct uplink_destination destination;
     struct uplink_record record;
     struct registry_view view;
     struct bytes bytes = {0};
@@ -40,6 +42,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         registry_hops_extend(&view, (const char *[]){"t"}, 1, &bytes);
     if (uplink_record_read(whole, &record) == ERR_OK)
         uplink_record_write(&record, &bytes);
+    if (uplink_destination_get(whole, &destination) == ERR_OK)
+        uplink_destination_put(&destination, &bytes);
     if (registry_get(whole, &registry) != ERR_OK)
         registry_fini(&registry);
     for (uint64_t index = 1; reader_left(&input) > 0; index++) {

@@ -78,6 +78,7 @@ def seeds(golden):
     for name in ("uplink_state_v1", "uplink_state_v1_full"):
         yield "uplink_spans", name, b"\1\1\0" + (golden / f"{name}.bin").read_bytes()
     yield "registry", "record", (golden / "uplink_record_v1.bin").read_bytes()
+    yield "registry", "destination", (golden / "uplink_destination_v1.bin").read_bytes()
     yield "forget_command", "entry", (golden / "entry_forget_series_v1.bin").read_bytes()
     yield "retire_command", "entry", (golden / "entry_retire_v1.bin").read_bytes()
     for name in ("rejoin_v1", "rejoin_v2"):

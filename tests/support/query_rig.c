@@ -7,6 +7,7 @@
 #include "client/common/meta/rollup_list.h"
 #include "client/common/protocol/frame.h"
 #include "client/common/protocol/level.h"
+#include "client/common/protocol/registry.h"
 #include "node/query/executor/metric_index.h"
 #include "storage/aggregate/aggregate.h"
 #include "storage/base/check.h"
@@ -38,6 +39,7 @@ struct query_rig {
     struct store_rig shards[SHARDS_MAX];
     struct schema_map map;
     struct bytes rollups;
+    struct registry registry;
     bool records_no_removals;
     struct bytes *place; /* Borrowed, or NULL. */
     bool deletes_locally;
@@ -82,6 +84,7 @@ void query_rig_free(struct query_rig *rig)
     for (uint32_t i = 0; i < rig->shard_count; i++)
         store_rig_fini(&rig->shards[i]);
     bytes_fini(&rig->rollups);
+    registry_fini(&rig->registry);
     schema_map_fini(&rig->map);
     free(rig);
 }
@@ -559,6 +562,34 @@ static void serve_mark(struct query_rig *rig, struct slice message, struct bytes
     }
 }
 
+void query_rig_register(struct query_rig *rig, const char *database, const char *name,
+                        struct slice state)
+{
+    struct registry_request request = {.op = REGISTRY_SET,
+                                       .database = slice_from_text(database),
+                                       .name = slice_from_text(name),
+                                       .state = state};
+    const struct registry_uplink *old =
+        registry_find_uplink(&rig->registry, request.database, request.name);
+
+    request.version = old != NULL ? old->version : 0;
+    must(registry_set_uplink(&rig->registry, &request, request.version + 1));
+}
+
+static void serve_registry(const struct query_rig *rig, struct slice message, struct bytes *out)
+{
+    struct registry_request request;
+    const struct registry_uplink *uplink;
+
+    must(registry_wire_get_request(message, &request));
+    CHECK(request.op == REGISTRY_GET);
+    uplink = registry_find_uplink(&rig->registry, request.database, request.name);
+    registry_wire_put_view(
+        &(struct registry_view){.version = uplink != NULL ? uplink->version : 0,
+                                .state = uplink != NULL ? uplink->state : slice_from_text("")},
+        out);
+}
+
 static void serve_command(struct query_rig *rig, struct view *view, struct job_command *command)
 {
     struct rollup_change change;
@@ -567,6 +598,8 @@ static void serve_command(struct query_rig *rig, struct view *view, struct job_c
     command->outcome.code = ERR_OK;
     if (command->frame == FRAME_MARK) {
         serve_mark(rig, command->message, &view->response);
+    } else if (command->frame == FRAME_REGISTRY) {
+        serve_registry(rig, command->message, &view->response);
     } else if (command->frame == FRAME_ROLLUP) {
         must(rollup_list_get_change(command->message, &change));
         err_save(&command->outcome,

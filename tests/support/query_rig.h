@@ -50,6 +50,9 @@ void query_rig_cut(struct query_rig *rig, uint32_t shard, const char *database, 
                    bool reopens);
 /** Save a mark in all shards. */
 void query_rig_mark(struct query_rig *rig, const struct mark *mark);
+/** Store a state in the site's registry of uplinks. */
+void query_rig_register(struct query_rig *rig, const char *database, const char *name,
+                        struct slice state);
 /** The entries in the logs of all shards, and the marks that they have. */
 uint64_t query_rig_entries(const struct query_rig *rig);
 uint32_t query_rig_marks(const struct query_rig *rig);

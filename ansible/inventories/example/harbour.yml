@@ -11,4 +11,4 @@ millrace:
         harbour-3: {ansible_host: 192.0.2.13, millrace_node_id: 3}
       vars:
         millrace_uplinks:
-          - {name: hq, database: plant, center: site_office, into: fleet, deletes: forward-except-pruning}
+          - {name: hq, database: plant, center: site_office, into: fleet}

@@ -62,7 +62,7 @@ EXAMPLES = """
     state: absent
 """
 
-# A stored uplink ignores deletes by default. An entry of millrace_uplinks means the same in both kinds of site.
+# The default is spelled out, as `millrace join` does, since a gateway of release 0.14.0 has another one.
 DEFAULTS = {"deletes": "forward-except-pruning"}
 
 

@@ -8,6 +8,7 @@
 #include "client/cli/common/cli.h"
 #include "client/cli/common/cli_size.h"
 #include "client/cli/common/cli_time.h"
+#include "client/cli/output/cli_centers.h"
 #include "client/cli/output/cli_impact.h"
 #include "client/cli/output/cli_loss.h"
 #include "client/cli/output/cli_print.h"
@@ -20,6 +21,7 @@
 #include "storage/text/amount.h"
 #include "storage/text/plural.h"
 #include "storage/text/quote.h"
+#include "storage/text/quoted_text.h"
 
 static const char usage[] =
     "millrace db create NAME [options]      create a database\n"
@@ -372,26 +374,33 @@ static enum cli_impact tell_impact(struct millrace *m, const struct millrace_dat
     struct slice owner = slice_from_text(client_policy_storage(database));
     struct slice policy = slice_from_text(client_policy_name(database));
     bool drops = retention_ns == 0 && cutoff_ns == INT64_MAX;
-    struct bytes text = {0};
+    struct bytes text = {0}, copy = {0};
+    enum cli_impact impact;
     char end[TEXT_SIZE + TEXT_SIZE] = "";
 
     if (slice_equal(policy_suffix(owner), policy))
         owner = policy_owner(owner);
     if (drops || retention_ns > 0) {
         bytes_put_text(&text, drops ? "DROP RETENTION POLICY " : "ALTER RETENTION POLICY ");
-        cli_impact_quote(&text, '"', policy);
+        quoted_text_influxql(&text, '"', policy);
         bytes_put_text(&text, " ON ");
-        cli_impact_quote(&text, '"', owner);
+        quoted_text_influxql(&text, '"', owner);
         (void)snprintf(end, sizeof end, " DURATION %" PRIu64 "ns", retention_ns);
     } else {
         bytes_put_text(&text, "DELETE LOCAL FROM ");
-        cli_impact_quote(&text, '"', owner);
+        quoted_text_influxql(&text, '"', owner);
         bytes_put_text(&text, ".");
-        cli_impact_quote(&text, '"', policy);
+        quoted_text_influxql(&text, '"', policy);
         (void)snprintf(end, sizeof end, "./.*/ WHERE time < %" PRId64 "ns", cutoff_ns);
     }
     bytes_put_text(&text, drops ? "" : end);
-    return cli_impact_tell("db", m, &text, yes);
+    bytes_put(&copy, text.data, text.size);
+    impact = cli_impact_tell("db", m, &text, yes);
+    /* A drop removes the uplinks' positions, so the site cannot report them afterward. */
+    if (drops && impact != CLI_IMPACT_UNKNOWN)
+        cli_centers_tell("db", m, &copy);
+    bytes_fini(&copy);
+    return impact;
 }
 
 /* Report the kept messages whose retention is shortened with that of their rows. */

@@ -6,10 +6,10 @@
 #include <strings.h>
 
 #include "client/cli/data/cli_influxql.h"
-#include "client/cli/output/cli_impact.h"
 #include "client/common/payload/payload_ties.h"
 #include "client/lib/client.h"
 #include "storage/text/number_text.h"
+#include "storage/text/quoted_text.h"
 
 enum {
     RUN_ROWS_MAX = 1024, /* With the next two, this keeps a statement within InfluxQL's limits. */
@@ -133,10 +133,10 @@ static void put_term(struct bytes *out, const struct line_field *field)
 {
     char text[NUMBER_TEXT_CAPACITY + 2], *end;
 
-    cli_impact_quote(out, '"', field->name);
+    quoted_text_influxql(out, '"', field->name);
     bytes_put_text(out, "::field = ");
     if (field->type == FIELD_STRING) {
-        cli_impact_quote(out, '\'', field->text);
+        quoted_text_influxql(out, '\'', field->text);
         return;
     }
     if (field->type == FIELD_BOOL)
@@ -159,9 +159,9 @@ static void select_tag(struct cli_mqtt_erase *erase, struct slice name, struct s
 
     erase->is_nameable &= is_nameable(name) && is_quotable(value);
     bytes_put_text(out, " AND ");
-    cli_impact_quote(out, '"', name);
+    quoted_text_influxql(out, '"', name);
     bytes_put_text(out, "::tag = ");
-    cli_impact_quote(out, '\'', value);
+    quoted_text_influxql(out, '\'', value);
     if (!out->failed && memmem(out->data, start, out->data + start, out->size - start) != NULL)
         out->size = start;
 }
@@ -309,12 +309,12 @@ static enum err delete_run(const struct cli_mqtt_erase *erase, struct millrace *
 
     bytes_put_text(&text, run->field.size > 0 ? "DELETE FIELD " : "DELETE");
     if (run->field.size > 0)
-        cli_impact_quote(&text, '"',
-                         (struct slice){(const char *)run->field.data, run->field.size});
+        quoted_text_influxql(&text, '"',
+                             (struct slice){(const char *)run->field.data, run->field.size});
     bytes_put_text(&text, " FROM ");
-    cli_impact_quote(&text, '"', slice_from_text(m->database));
+    quoted_text_influxql(&text, '"', slice_from_text(m->database));
     bytes_put_text(&text, "..");
-    cli_impact_quote(&text, '"', slice_from_text(erase->table));
+    quoted_text_influxql(&text, '"', slice_from_text(erase->table));
     (void)snprintf(times, sizeof times, " WHERE time >= %" PRId64 "ns AND time <= %" PRId64 "ns",
                    run->first_ns, run->last_ns);
     bytes_put_text(&text, times);

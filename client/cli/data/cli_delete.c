@@ -8,6 +8,7 @@
 #include "client/cli/data/cli_data.h"
 #include "client/cli/data/cli_influxql.h"
 #include "client/cli/data/cli_typo.h"
+#include "client/cli/output/cli_centers.h"
 #include "client/cli/output/cli_impact.h"
 #include "client/cli/output/cli_loss.h"
 #include "client/cli/output/cli_print.h"
@@ -15,6 +16,7 @@
 #include "client/lib/client_delete.h"
 #include "storage/base/bytes.h"
 #include "storage/query/row_filter.h"
+#include "storage/text/quoted_text.h"
 
 /* ---- Deletes by field or condition ----------------------------------------------------------- */
 
@@ -104,7 +106,7 @@ static bool add_value(struct cli_delete_fields *fields, struct slice value, bool
         return add_number(fields, value);
     value = (struct slice){value.data + 1, value.size - 2};
     row_filter_put_text(&fields->filter, ROW_FILTER_TEXT, value);
-    cli_impact_quote(&fields->conditions, '\'', value);
+    quoted_text_influxql(&fields->conditions, '\'', value);
     return memchr(value.data, '\'', value.size) == NULL; /* As in s != 'a' AND s != 'b'. */
 }
 
@@ -123,7 +125,7 @@ static bool add_condition(struct cli_delete_fields *fields, const char *conditio
     value = sign + strlen(op->text);
     row_filter_put_text(&fields->filter, ROW_FILTER_FIELD, name);
     bytes_put_text(&fields->conditions, joins ? " AND " : "");
-    cli_impact_quote(&fields->conditions, '"', name);
+    quoted_text_influxql(&fields->conditions, '"', name);
     bytes_put_text(&fields->conditions, "::field ");
     bytes_put_text(&fields->conditions, op->text);
     bytes_put_text(&fields->conditions, " ");
@@ -162,7 +164,7 @@ static struct bytes statement_of(const struct millrace *m, const struct cli_sele
     bytes_put_text(&text, fields->is_local ? "DELETE LOCAL " : "DELETE ");
     if (fields->field != NULL) {
         bytes_put_text(&text, "FIELD ");
-        cli_impact_quote(&text, '"', slice_from_text(fields->field));
+        quoted_text_influxql(&text, '"', slice_from_text(fields->field));
     }
     cli_impact_put_rows(&text, m, rows, bytes_text(&fields->conditions));
     return text;
@@ -206,6 +208,8 @@ static const char usage[] =
     "\n"
     "A delete with only --to is pruning. Like retention, it leaves rollups alone, and also the\n"
     "center unless an uplink has deletes: forward. Other deletes reach both, except with --local.\n"
+    "A center keeps the rows that have expired here, so the command says what each one keeps, and\n"
+    "prints the command that deletes them there.\n"
     "\n"
     "TIME  now, -15m, 2026-01-31, 2026-01-31T12:00:00Z, 1700000000s, 1700000000000ms, ...\n"
     "\n"
@@ -285,6 +289,14 @@ static void tell(struct millrace *m, const struct cli_select *rows,
         cli_typo_note("delete", m, &query, NULL, false);
 }
 
+static void tell_centers(struct millrace *m, const struct cli_select *rows,
+                         const struct cli_delete_fields *fields)
+{
+    struct bytes statement = statement_of(m, rows, fields);
+
+    cli_centers_tell("delete", m, &statement);
+}
+
 static int run(const struct cli_select *rows, const struct cli_delete_fields *fields, bool yes)
 {
     struct millrace *m;
@@ -297,11 +309,17 @@ static int run(const struct cli_select *rows, const struct cli_delete_fields *fi
     tell(m, rows, fields);
     statement = statement_of(m, rows, fields);
     code = cli_impact_confirm("delete", cli_impact_tell("delete", m, &statement, yes), yes);
-    if (code == CLI_OK && (fields->field != NULL || fields->filter.size > 0))
+    /* Rows may expire while the user reads the report, so the centers' commands come last. A
+     * statement's own warnings have those that have changed by the time it ends. */
+    if (code == CLI_OK && (fields->field != NULL || fields->filter.size > 0)) {
+        tell_centers(m, rows, fields);
         code = cli_delete_fields_run(m, rows, fields);
-    else if (code == CLI_OK)
+    } else if (code == CLI_OK) {
         got = (fields->is_local ? client_delete_local : millrace_delete)(
             m, rows->table, rows->where, rows->conditions.count, rows->from_ns, rows->to_ns);
+        if (got == MILLRACE_OK)
+            tell_centers(m, rows, fields);
+    }
     if (got != MILLRACE_OK)
         code = cli_failed("delete", m, got);
     millrace_close(m);

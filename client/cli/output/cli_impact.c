@@ -11,27 +11,27 @@
 #include "client/lib/arrow/cursor.h"
 #include "client/lib/client.h"
 #include "storage/base/clk.h"
+#include "storage/text/quoted_text.h"
 
-/* Positions in a row of the report. */
-enum { COLUMN_EFFECT = 3, COLUMN_MESSAGE = 5, COLUMN_COUNT = 6 };
 enum { RETRY_MS = 200 };
 
-static char told[4096]; /* The first lines that were printed, each after a newline. */
+static struct bytes told; /* The lines that were printed, each after a newline. */
 
 bool cli_impact_was_told(struct slice message)
 {
-    return message.size > 0 && memmem(told, strlen(told), message.data, message.size) != NULL;
+    return message.size > 0 && told.size > 0 &&
+           memmem(told.data, told.size, message.data, message.size) != NULL;
 }
 
-void cli_impact_quote(struct bytes *out, char mark, struct slice text)
+void cli_impact_say(const char *command, struct slice message)
 {
-    bytes_put(out, &mark, 1);
-    for (size_t i = 0; i < text.size; i++) {
-        if (text.data[i] == mark || text.data[i] == '\\' || text.data[i] == '\n')
-            bytes_put_u8(out, '\\');
-        bytes_put(out, text.data[i] == '\n' ? "n" : &text.data[i], 1);
-    }
-    bytes_put(out, &mark, 1);
+    if (cli_impact_was_told(message))
+        return;
+    fprintf(stderr, "millrace %s: ", command);
+    cli_print_clean_lines(stderr, message.data, message.size);
+    fputc('\n', stderr);
+    bytes_put_u8(&told, '\n');
+    bytes_put(&told, message.data, message.size);
 }
 
 static void put_time(struct bytes *out, const char *op, int64_t time_ns)
@@ -55,16 +55,16 @@ void cli_impact_put_rows(struct bytes *out, const struct millrace *m, const stru
     size_t start;
 
     bytes_put_text(out, " FROM ");
-    cli_impact_quote(out, '"', slice_from_text(m->database));
+    quoted_text_influxql(out, '"', slice_from_text(m->database));
     bytes_put_text(out, "..");
-    cli_impact_quote(out, '"', slice_from_text(rows->table));
+    quoted_text_influxql(out, '"', slice_from_text(rows->table));
     start = out->size;
     for (size_t i = 0; i < rows->conditions.count; i++) {
         put_joint(out, start);
-        cli_impact_quote(out, '"', slice_from_text(rows->where[i].tag));
+        quoted_text_influxql(out, '"', slice_from_text(rows->where[i].tag));
         bytes_put_text(out, "::tag ");
         bytes_put_text(out, rows->where[i].op);
-        cli_impact_quote(out, '\'', slice_from_text(rows->where[i].value));
+        quoted_text_influxql(out, '\'', slice_from_text(rows->where[i].value));
     }
     if (rows->has_from) {
         put_joint(out, start);
@@ -100,55 +100,76 @@ static enum cli_impact impact_of(struct slice effect)
     return CLI_IMPACT_HARMLESS;
 }
 
-static enum err print_rows(const char *command, struct millrace_cursor *cursor,
-                           enum cli_impact *impact)
+static enum cli_impact print_findings(const char *command, const struct bytes *items)
 {
+    struct reader reader = reader_on(items->data, items->size);
+    enum cli_impact impact = CLI_IMPACT_HARMLESS;
     struct statement_item item;
     size_t cells = 0;
-    enum err err;
 
-    while ((err = cursor_next(cursor, &item)) == ERR_OK) {
-        size_t column = cells % COLUMN_COUNT;
+    while (statement_get_item(&reader, &item) == ERR_OK) {
+        size_t column = cells % EXPLAIN_COLUMNS;
 
+        if (item.kind == STATEMENT_SERIES &&
+            slice_equal(item.name, slice_from_text(EXPLAIN_CENTERS)))
+            break;
         if (item.kind > STATEMENT_TIME)
             continue;
         cells++;
-        if (column == COLUMN_EFFECT && impact_of(item.text) > *impact)
-            *impact = impact_of(item.text);
-        if (column == COLUMN_MESSAGE && !cli_impact_was_told(item.text)) {
-            fprintf(stderr, "millrace %s: ", command);
-            cli_print_clean(stderr, item.text.data, item.text.size);
-            fputc('\n', stderr);
-            (void)snprintf(told + strlen(told), sizeof told - strlen(told), "\n%.*s",
-                           (int)item.text.size, item.text.data);
-        }
+        if (column == EXPLAIN_READER_EFFECT && impact_of(item.text) > impact)
+            impact = impact_of(item.text);
+        if (column == EXPLAIN_READER_MESSAGE)
+            cli_impact_say(command, item.text);
     }
-    return err == ERR_END ? ERR_OK : err;
+    return impact;
 }
 
-static enum err explain(const char *command, struct millrace *m, const char *text,
-                        enum cli_impact *ret_impact)
+enum err cli_impact_explain(struct millrace *m, const struct bytes *statement, struct bytes *items)
 {
     struct millrace_text_options options = {.size = sizeof options};
     struct millrace_cursor *cursor = NULL;
-    enum err err = (enum err)millrace_influxql(m, text, &options, &cursor);
+    struct statement_item item;
+    struct bytes text = {0};
+    enum err err;
 
-    *ret_impact = CLI_IMPACT_HARMLESS;
-    if (err == ERR_OK)
-        err = print_rows(command, cursor, ret_impact);
+    bytes_clear(items);
+    bytes_put_text(&text, EXPLAIN_READERS);
+    bytes_put(&text, statement->data, statement->size);
+    bytes_put_u8(&text, 0);
+    err = text.failed || statement->failed
+              ? err_set(ERR_NO_MEMORY, "out of memory")
+              : (enum err)millrace_influxql(m, (const char *)text.data, &options, &cursor);
+    while (err == ERR_OK && (err = cursor_next(cursor, &item)) == ERR_OK)
+        statement_put_item(&item, items);
     millrace_cursor_close(cursor);
-    return err;
+    bytes_fini(&text);
+    if (err != ERR_END)
+        return err;
+    return items->failed ? err_set(ERR_NO_MEMORY, "out of memory") : ERR_OK;
+}
+
+static enum err explain(const char *command, struct millrace *m, const struct bytes *statement,
+                        enum cli_impact *ret_impact)
+{
+    struct bytes items = {0};
+    struct err_note outcome;
+
+    err_save(&outcome, cli_impact_explain(m, statement, &items));
+    *ret_impact = print_findings(command, &items);
+    bytes_fini(&items);
+    return err_restore(&outcome);
 }
 
 /* A node waits only briefly for a shard's leader, but an election must not fail a script. */
-static enum err explain_until(const char *command, struct millrace *m, const char *text,
-                              uint64_t end_ns, enum cli_impact *ret_impact)
+static enum err explain_until(const char *command, struct millrace *m,
+                              const struct bytes *statement, uint64_t end_ns,
+                              enum cli_impact *ret_impact)
 {
-    enum err err = explain(command, m, text, ret_impact);
+    enum err err = explain(command, m, statement, ret_impact);
 
     while (err == ERR_OK && *ret_impact == CLI_IMPACT_UNKNOWN && clk_now_ns() < end_ns) {
         cli_sleep_ms(RETRY_MS);
-        err = explain(command, m, text, ret_impact);
+        err = explain(command, m, statement, ret_impact);
     }
     return err;
 }
@@ -161,16 +182,8 @@ enum cli_impact cli_impact_tell(const char *command, struct millrace *m, struct 
     uint64_t patience_ns =
         cli_option_has_timeout() ? m->timeout_ns : TIME_LIMIT_REQUEST_MS * (uint64_t)NS_PER_MS;
     uint64_t end_ns = yes ? 0 : clk_now_ns() + patience_ns;
-    struct bytes text = {0};
-    enum err err;
+    enum err err = explain_until(command, m, statement, end_ns, &impact);
 
-    bytes_put_text(&text, EXPLAIN_READERS);
-    bytes_put(&text, statement->data, statement->size);
-    text.failed |= statement->failed;
-    bytes_fini(statement);
-    bytes_put_u8(&text, 0);
-    err = text.failed ? err_set(ERR_NO_MEMORY, "out of memory")
-                      : explain_until(command, m, (const char *)text.data, end_ns, &impact);
     if (err == ERR_INVALID && is_delete) {
         cli_error(command, 0, "%s", err_detail());
         impact = CLI_IMPACT_REFUSED;
@@ -181,7 +194,7 @@ enum cli_impact cli_impact_tell(const char *command, struct millrace *m, struct 
         if (impact == CLI_IMPACT_HARMLESS)
             impact = CLI_IMPACT_UNKNOWN;
     }
-    bytes_fini(&text);
+    bytes_fini(statement);
     return impact;
 }
 

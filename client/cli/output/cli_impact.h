@@ -15,6 +15,7 @@
 #include "client/cli/common/cli_select.h"
 #include "client/millrace.h"
 #include "storage/base/bytes.h"
+#include "storage/base/err.h"
 
 /* By ascending severity. */
 enum cli_impact {
@@ -24,9 +25,6 @@ enum cli_impact {
     CLI_IMPACT_REFUSED, /* The command must not go on. */
 };
 
-/** Append a name in double quotes, or a string in single ones, as InfluxQL spells it. */
-void cli_impact_quote(struct bytes *out, char mark, struct slice text);
-
 /** Append the FROM and WHERE clauses of a selection in the client's policy. Its conditions must
  * have been parsed. `conditions` has further ones in InfluxQL, or is empty. */
 void cli_impact_put_rows(struct bytes *out, const struct millrace *m, const struct cli_select *rows,
@@ -34,11 +32,18 @@ void cli_impact_put_rows(struct bytes *out, const struct millrace *m, const stru
 /** The DELETE of such a selection. The caller owns it. */
 struct bytes cli_impact_delete_of(const struct millrace *m, const struct cli_select *rows);
 
+/** Replace `items` with the site's report for a statement, which is given without EXPLAIN, as
+ * statement_put_item() writes it. Errors: those of the statement and of the connection. */
+MUST_CHECK enum err cli_impact_explain(struct millrace *m, const struct bytes *statement,
+                                       struct bytes *items);
+
 /** Print the report for a statement, which is given without EXPLAIN, and free the statement. Unless
  * `yes` is set, it waits up to the client's timeout for a shard that does not respond. */
 enum cli_impact cli_impact_tell(const char *command, struct millrace *m, struct bytes *statement,
                                 bool yes);
 
+/** Print a line of the report, unless this process has printed it before. */
+void cli_impact_say(const char *command, struct slice message);
 /** Whether this process has printed such a line, which the statement repeats as a warning. */
 bool cli_impact_was_told(struct slice message);
 

@@ -250,8 +250,9 @@ static enum err put_tuning(const struct joiner *joiner, struct bytes *out)
     static const char *const keys[] = {"deletes", "tables", "every", "bytes_per_second"};
     enum err err = ERR_OK;
 
+    /* The default is spelled out, since a gateway of release 0.14.0 has another one. */
     if (joiner->predecessor == NULL) {
-        bytes_put_text(out, "deletes: ignore\n");
+        bytes_put_text(out, "deletes: forward-except-pruning\n");
         return ERR_OK;
     }
     for (size_t i = 0; i < sizeof keys / sizeof *keys && err == ERR_OK; i++) {

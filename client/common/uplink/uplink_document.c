@@ -90,7 +90,7 @@ enum err uplink_document_parse(struct yaml_config *yaml, const char *name, struc
     uplink.root = yaml_config_parse(yaml, name, body);
     yaml_config_keys(uplink.root, "database, tables, to, into, tag, center, ca, token, invitation, "
                                   "every, bytes_per_second, deletes");
-    uplink_keys_read(uplink.root, UPLINK_DELETES_NONE, &uplink.keys);
+    uplink_keys_read(uplink.root, UPLINK_DELETES_EXCEPT_PRUNING, &uplink.keys);
     uplink.to = read_addresses(yaml_config_need(uplink.root, "to"));
     uplink.center = yaml_config_text(yaml_config_need(uplink.root, "center"), "");
     uplink.ca = read_ca(yaml_config_need(uplink.root, "ca"));

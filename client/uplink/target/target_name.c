@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "client/common/protocol/access.h"
+#include "client/common/protocol/uplink_destination.h"
 #include "storage/base/check.h"
 #include "storage/block/series_selector.h"
 #include "storage/text/quote.h"
@@ -37,15 +38,8 @@ static struct slice extend(struct slice name, const char *suffix, char buffer[TA
 struct slice target_name_tag(const struct target_tag *tag, struct slice name,
                              char buffer[TARGET_NAME_SIZE])
 {
-    size_t size = strlen(tag->name);
-
-    if (size == 0 || name.size < size || name.size > NAME_SIZE_MAX ||
-        memcmp(name.data, tag->name, size) != 0)
-        return name;
-    for (size_t i = size; i < name.size; i++)
-        if (name.data[i] != '_')
-            return name;
-    return extend(name, "", buffer);
+    return uplink_destination_renames(slice_from_text(tag->name), name) ? extend(name, "", buffer)
+                                                                        : name;
 }
 
 struct slice target_name_field(struct slice name, enum field_type type,

@@ -27,8 +27,8 @@ static void put_row(const struct influxql_findings *findings,
     static const char *const kinds[] = {[MARK_POSITION] = "subscription",
                                         [MARK_UPLINK] = "uplink",
                                         [MARK_ROLLUP] = "continuous query"};
-    static const char *const effects[] = {"keeps",  "changes", "unknown",
-                                          "misses", "loses",   "refuses"};
+    static const char *const effects[] = {"keeps",   "changes", "changes", "keeps",
+                                          "unknown", "misses",  "loses",   "refuses"};
     struct influxql_response *response = findings->with->response;
 
     if (findings->count == 0)
@@ -101,6 +101,38 @@ static const char *trouble_of(const struct influxql_reader *uplink)
     return uplink->has_backlog || uplink->lag_ms >= INFLUXQL_BEHIND_MS ? "is far behind" : NULL;
 }
 
+const char *influxql_findings_target(const struct influxql_reader *uplink)
+{
+    return uplink->target[0] != '\0' ? uplink->target : "its target";
+}
+
+/* Pruning and local deletes are meant to leave the center alone, and a rollup's windows cannot be
+ * selected by the condition of a delete. Neither therefore gets a command for the center. */
+static void tell_of_center(struct influxql_findings *findings,
+                           const struct influxql_unread_scope *scope,
+                           const struct influxql_reader *uplink)
+{
+    struct influxql_finding finding = {uplink->is_reached ? INFLUXQL_CHANGES : INFLUXQL_KEEPS,
+                                       MARK_UPLINK, uplink->name, scope->policy, 0};
+    struct quote name = quote(slice_from_text(uplink->name));
+
+    if (uplink->is_reached)
+        influxql_findings_add(findings, &finding,
+                              "uplink \"%s\" forwards %s to %.60s, for the tables that it sends; "
+                              "the center keeps the rows that this site no longer has",
+                              name.text, scope->only_lists ? "the changed rollups" : "this delete",
+                              influxql_findings_target(uplink));
+    else if (scope->only_lists)
+        influxql_findings_add(findings, &finding,
+                              "uplink \"%s\" ignores deletes, so the center keeps the rollups of "
+                              "the windows that become empty",
+                              name.text);
+    else
+        influxql_findings_add(findings, &finding,
+                              "the center of uplink \"%s\" keeps the rows that it has received",
+                              name.text);
+}
+
 void influxql_findings_reader(struct influxql_findings *findings,
                               const struct influxql_unread_scope *scope,
                               const struct influxql_reader *reader)
@@ -110,14 +142,11 @@ void influxql_findings_reader(struct influxql_findings *findings,
     const char *trouble = scope->kind == MARK_UPLINK ? trouble_of(reader) : NULL;
     struct quote name = quote(slice_from_text(reader->name));
 
-    if (reader->is_reached) {
-        finding.effect = INFLUXQL_CHANGES;
-        /* Only the gateway knows the uplink's `tables`. */
-        influxql_findings_add(findings, &finding,
-                              "uplink \"%s\" forwards %s to %.100s, for the tables that it sends",
-                              name.text, scope->only_lists ? "the changed rollups" : "this delete",
-                              reader->target[0] != '\0' ? reader->target : "its target");
-    } else if (reader->rows > 0 && trouble != NULL) {
+    if (scope->kind == MARK_UPLINK && (scope->only_lists || scope->delete_flags != 0))
+        tell_of_center(findings, scope, reader);
+    if (reader->is_reached)
+        return;
+    if (reader->rows > 0 && trouble != NULL) {
         finding.effect = INFLUXQL_LOSES;
         influxql_findings_add(
             findings, &finding,

@@ -17,12 +17,15 @@ enum { INFLUXQL_BEHIND_MS = 5 * 60 * 1000 }; /* A reader with a longer lag count
 /* What a statement means for a reader, by ascending severity. Programs read the names of these
  * values in the column `effect`. */
 enum influxql_effect {
-    INFLUXQL_KEEPS,   /* A continuous query keeps its results, or computes them first. */
+    INFLUXQL_KEEPS,   /* A rollup or a center keeps its rows, as the user intends. */
     INFLUXQL_CHANGES, /* The reader repeats the delete. */
-    INFLUXQL_UNKNOWN, /* A shard did not respond. */
-    INFLUXQL_MISSES,  /* The reader loses the rows that it has not read by then. */
-    INFLUXQL_LOSES,   /* The reader loses its unread rows, and is not about to read them. */
-    INFLUXQL_REFUSES, /* The statement fails. Only the CLI gets this instead of an error. */
+    /* Their names are `changes` and `keeps`, but the user has work left at a center. */
+    INFLUXQL_LEAVES_OLDER, /* An uplink repeats the delete, except for the rows that are gone. */
+    INFLUXQL_LEAVES_ALL,   /* An uplink does not repeat it. */
+    INFLUXQL_UNKNOWN,      /* A shard did not respond. */
+    INFLUXQL_MISSES,       /* The reader loses the rows that it has not read by then. */
+    INFLUXQL_LOSES,        /* The reader loses its unread rows, and is not about to read them. */
+    INFLUXQL_REFUSES,      /* The statement fails. Only the CLI gets this instead of an error. */
 };
 
 struct influxql_finding {
@@ -49,12 +52,16 @@ bool influxql_findings_are_for_cli(const struct influxql_statement *statement);
 void influxql_findings_add(struct influxql_findings *findings,
                            const struct influxql_finding *finding, const char *format, ...)
     PRINTF_LIKE(3, 4);
-/** Add the finding for an uplink or a subscription that a search has examined, if there is one. */
+/** Add the findings for an uplink or a subscription that a search has examined, except for those
+ * of influxql_centers.h. */
 void influxql_findings_reader(struct influxql_findings *findings,
                               const struct influxql_unread_scope *scope,
                               const struct influxql_reader *reader);
 /** Add the warnings to the result, once the statement has succeeded. */
 void influxql_findings_end(const struct influxql_findings *findings);
+
+/** What to call the address that an uplink sends to. The result borrows from the reader. */
+const char *influxql_findings_target(const struct influxql_reader *uplink);
 
 struct influxql_findings_text {
     char text[160];

@@ -7,6 +7,8 @@
  *
  *     checks --> for each policy: a drop awaits the rollups --> its readers --> the statement
  *
+ * influxql_centers.h adds what the center of each uplink keeps.
+ *
  * The findings become the warnings of the statement. With EXPLAIN they become its rows, which are
  * followed by those of influxql_removed.h, and nothing is changed. That is also how the CLI gets
  * its report (cli_impact.h).

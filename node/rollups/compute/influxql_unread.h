@@ -47,9 +47,10 @@ struct influxql_unread_scope {
 /** A search. To initialize it, zero it and set `scope`. */
 struct influxql_unread {
     struct influxql_unread_scope scope;
-    /* The result is in the next two members. */
+    /* The result is in the next three members. */
     struct influxql_reader readers[MARKS_PER_DATABASE];
     uint32_t count;
+    int64_t cutoff_ns; /* The latest of all shards, as in struct mark_response. */
 
     enum { UNREAD_IDLE, UNREAD_LISTING, UNREAD_TABLES, UNREAD_COUNTING } state;
     uint32_t shard, range, table_at, retries;

@@ -1,5 +1,7 @@
 """A center loses only the rows that its site has sent and then deleted."""
 import random
+import re
+import subprocess
 import time
 
 import pytest
@@ -193,3 +195,54 @@ def test_a_new_leader_records_the_rows_and_a_site_without_a_record_says_so(make_
         delete(2)
         assert "could not record" in site.wait_status(lambda status: status["refused"])["refusal"]
     assert center.rows_of(site.name) == days(2, 3)
+
+
+def finish(center, said):
+    """Run the commands that were printed for the center in a shell, as an operator would."""
+    commands = re.findall(r'to finish, run at the center of uplink "hq": (.*)', said)
+    assert len(commands) == 1, said
+    words = subprocess.run(["sh", "-c", f'millrace() {{ printf "%s\\0" "$@"; }}; {commands[0]}'], capture_output=True,
+                           text=True, check=True).stdout
+    center.admin(*words.split("\0")[:-1])
+
+
+def test_the_printed_command_removes_what_has_expired_at_the_site_and_nothing_else(ends):
+    site, center = new_site(ends, "sold"), ends[1]
+    odd = """it's"$(x)"!"""
+    machines = {name: days(1, 2, 30, 40, series=f"temp,machine={name},site=aft") for name in ("m1", "m2", "m3", odd)}
+    everything = sorted(line for lines in machines.values() for line in lines)
+    write(center, [line.replace("site=aft", "site=neighbor,site_=aft") for line in everything])
+    write(site, everything)
+    with site.gateway():
+        site.wait_equal()
+        site.wait_sent()
+        site.admin("db", "alter", site.database, "--retention", "7d", "--yes")
+        wait_until(lambda: len(site.export()) == 8, "the rows do not expire")
+    # The gateway is down, and only the center knew the tag. The last delete leaves the site no series.
+    delete = "delete", "--db", site.database, "--table", "temp", "--where"
+    for words in (("query", "--db", site.database, "DROP SERIES WHERE machine = 'm1'"),
+                  (*delete, f"machine={odd},site=aft"), (*delete, "machine=m2", "--if", "v>0.5"),
+                  (*delete, "machine!=m1")):
+        done = site.run(*words)
+        assert done.returncode == 0 and done.stderr.count("but the center keeps the rows before") == 1, done.stderr
+        before = len(center.rows_of(site.name))
+        finish(center, done.stderr)
+        assert len(center.rows_of(site.name)) == before - 2
+    with site.gateway():
+        site.wait_sent()
+    assert center.rows_of(site.name) == [] and center.rows_of("neighbor") == everything
+
+
+def test_the_printed_command_does_what_an_archive_ignores_and_what_a_drop_leaves(ends):
+    site, center = new_site(ends, "retagged"), ends[1]
+    right = days(1, 2, series="meter,id=9")
+    write(site, days(1, 2, series="meter,id=7") + right)
+    with site.gateway(deletes="ignore"):
+        site.wait_equal()
+        site.wait_sent()
+    done = site.run("delete", "--db", site.database, "--table", "meter", "--where", "id=7")
+    assert 'uplink "hq" ignores deletes, so the center keeps all of these rows' in done.stderr
+    finish(center, done.stderr)
+    assert center.rows_of(site.name) == right
+    finish(center, site.run("db", "drop", site.database, "--yes").stderr)
+    assert center.rows_of(site.name) == []

@@ -36,12 +36,24 @@ def test_the_transcript_of_the_manual_connects_a_site(site):
         assert "no uplinks" in site.admin("uplink", "status") and "uplink" not in site.admin("config", "list")
 
 
+def test_a_repair_counts_once_at_the_center_after_a_join_and_without_the_key_deletes(site):
+    with site.own:
+        site.connect()
+        for wrong, right in ("a", "b"), ("c", "d"):
+            site.write(f"meter,id={wrong} kwh=1 1")
+            site.wait_equal()
+            site.write(f"meter,id={right} kwh=1 1")
+            site.delete("--table", "meter", "--where", f"id={wrong}")
+            site.wait_equal()
+            site.edit(lambda text: text.replace("deletes: forward-except-pruning\n", ""))
+
+
 def test_only_a_gateway_gets_a_token_and_status_names_remedies(site):
     with site.own:
         site.connect()
         assert "cannot be read back" in refusal(site.run("config", "get", "secrets/uplink-hq"))
         document = site.admin("config", "get", "uplinks/hq")
-        for old, new, cause in [("deletes: ignore", "token_file: /x", "token_file"),
+        for old, new, cause in [("deletes: forward-except-pruning", "token_file: /x", "token_file"),
                                 ("uplink-hq", "hall", "begins with"),
                                 ("127.0.0.1", "/run/admin.sock", "HOST:PORT"), ("  MII", "  AAA", "not a PEM")]:
             assert cause in refusal(site.run("config", "put", "uplinks/hq", "-", data=document.replace(old, new)))

@@ -60,6 +60,13 @@ static const char *reserved(const struct token *token)
     return NULL;
 }
 
+bool influxql_parse_needs_quotes(struct slice name)
+{
+    struct token token = token_first(name);
+
+    return token.kind != TOKEN_WORD || token.text.size != name.size || reserved(&token) != NULL;
+}
+
 void influxql_parse_expected(struct influxql_parser *parser, const char *what)
 {
     struct token place = *parser->token;

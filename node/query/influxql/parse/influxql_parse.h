@@ -42,6 +42,9 @@ void *influxql_parse_take(struct influxql_parser *parser, size_t size);
 /** Whether a regular expression comes next, as a literal or as a parameter. */
 bool influxql_parse_at_pattern(const struct influxql_parser *parser);
 
+/** Whether a name has to be written in double quotes. */
+bool influxql_parse_needs_quotes(struct slice name);
+
 /* None of these returns NULL. */
 
 /** Parse a leaf of one kind, as a literal or as a parameter. `what` names the kind in the error. */

@@ -129,7 +129,6 @@ Test(influxql_impact, a_delete_names_what_it_changes_along_a_chain_and_pruning_c
     expect(response, "continuous query 'a' clears", true);
     expect(response, "continuous query 'b' clears", true);
     expect(response, "uplink 'hq' forwards this delete", true);
-    expect(response, ", for the tables that it sends", true);
     expect(response, "uplink 'sums' forwards the changed rollups", true);
     expect(run("EXPLAIN DROP MEASUREMENT u"), "continuous query", false);
     response = run("EXPLAIN DELETE FROM t WHERE time < 1d");
