@@ -4,6 +4,7 @@
 #include <limits.h>
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "client/cli/common/cli_progress.h"
 #include "client/cli/offline/cli_damage.h"
@@ -16,13 +17,16 @@
 #include "client/lib/changes/changes_reader.h"
 #include "client/uplink/uplink_spans.h"
 #include "replication/log/log.h"
+#include "storage/base/cgroup.h"
 #include "storage/base/check.h"
+#include "storage/base/integers.h"
+#include "storage/base/thread.h"
 #include "storage/compaction/seal.h"
 #include "storage/disk/dry_disk.h"
 #include "storage/store_damage.h"
 #include "storage/store_marks.h"
 
-enum { FOLDER_SIZE = PATH_MAX + 32 };
+enum { FOLDER_SIZE = PATH_MAX + 32, SPLIT_THREADS_MAX = 16 };
 
 struct job {
     struct cli_copy source; /* With the old number of groups. */
@@ -30,7 +34,10 @@ struct job {
     char parents[PATH_MAX];         /* The directory in which the old shards are sealed. */
     struct fixed_settings settings; /* Those of the backup. */
     struct cli_split_meta meta;
-    uint64_t rows; /* Written so far. */
+    /* While shards are split, the threads change only these three. */
+    _Atomic uint64_t rows;  /* Written so far. */
+    _Atomic uint32_t taken; /* The last old group that a thread has begun. */
+    atomic_bool has_failed; /* No further shard is begun. */
     /* By the old group: its store while the log is applied, and the entry that has sealed it. */
     struct store *stores[SITE_GROUPS_MAX];
     struct site_log_end ends[SITE_GROUPS_MAX];
@@ -250,43 +257,97 @@ static enum err put_state(const struct mark *original, struct bytes *out)
 
 /* ---- The new shards ------------------------------------------------------------------------ */
 
+/* A thread that splits old shards, one after another. */
+struct splitter {
+    struct job *job;
+    struct thread thread;
+    struct cli_split_meta usage; /* Only that of its own shards. */
+    struct err_note result;
+};
+
 static enum err take_usage(void *arg, const struct split_usage *usage)
 {
-    return cli_split_meta_add_usage(&((struct job *)arg)->meta, usage);
+    return cli_split_meta_add_usage(&((struct splitter *)arg)->usage, usage);
 }
 
 static void count_rows(void *arg, uint64_t rows)
 {
-    struct job *job = arg;
-
-    job->rows += rows;
-    cli_progress_show(0, job->rows);
+    cli_progress_show(0, atomic_fetch_add(&((struct splitter *)arg)->job->rows, rows) + rows);
 }
 
-static enum err split_shard(struct job *job, uint32_t group)
+static enum err split_shard(struct splitter *splitter, uint32_t group)
 {
+    const struct job *job = splitter->job;
     char dir[FOLDER_SIZE];
-    enum err err = job->ends[group].index == 0 ? seal_all_of(job, job->source.from[group]) : ERR_OK;
+    enum err err;
 
     folder_of(job, group, dir);
-    if (err == ERR_OK)
-        err = split_run(&(struct split_options){.disk = disk_system(),
-                                                .parent = dir,
-                                                .to = job->to,
-                                                .shard = group - 1,
-                                                .shards = job->meta.shards,
-                                                .factor = job->meta.factor,
-                                                .put_state = put_state,
-                                                .on_usage = take_usage,
-                                                .on_rows = count_rows,
-                                                .arg = job});
+    err = split_run(&(struct split_options){.disk = disk_system(),
+                                            .parent = dir,
+                                            .to = job->to,
+                                            .shard = group - 1,
+                                            .shards = job->meta.shards,
+                                            .factor = job->meta.factor,
+                                            .put_state = put_state,
+                                            .on_usage = take_usage,
+                                            .on_rows = count_rows,
+                                            .arg = splitter});
     cli_target_remove(dir);
+    return err;
+}
+
+static void split_in_turn(void *arg)
+{
+    struct splitter *splitter = arg;
+    struct job *job = splitter->job;
+    enum err err = ERR_OK;
+
+    while (err == ERR_OK && !atomic_load(&job->has_failed)) {
+        uint32_t group = atomic_fetch_add(&job->taken, 1) + 1;
+
+        if (group >= job->source.group_count)
+            break;
+        if (job->source.from[group] != NULL)
+            err = split_shard(splitter, group);
+    }
+    err_save(&splitter->result, err);
+    if (err != ERR_OK)
+        atomic_store(&job->has_failed, true);
+}
+
+/* This thread takes part, so the split also ends if no other one can be started. */
+static enum err split_in_parallel(struct job *job, uint32_t shards)
+{
+    long online = sysconf(_SC_NPROCESSORS_ONLN);
+    uint64_t cores = cgroup_cores("", online > 1 ? (uint64_t)online : 1);
+    uint64_t wanted = min_u64(min_u64(cores, shards), SPLIT_THREADS_MAX);
+    struct splitter splitters[SPLIT_THREADS_MAX] = {{.job = job}};
+    uint32_t count = 1;
+    enum err err = ERR_OK;
+
+    for (; count < wanted; count++) {
+        splitters[count].job = job;
+        if (thread_start(&splitters[count].thread, "split", 0, split_in_turn, &splitters[count]) !=
+            ERR_OK)
+            break;
+    }
+    split_in_turn(&splitters[0]);
+    for (uint32_t i = 1; i < count; i++)
+        thread_join(&splitters[i].thread);
+    for (uint32_t i = 0; i < count; i++) {
+        if (err == ERR_OK)
+            err = splitters[i].result.code != ERR_OK
+                      ? err_restore(&splitters[i].result)
+                      : cli_split_meta_add_all(&job->meta, &splitters[i].usage);
+        cli_split_meta_fini(&splitters[i].usage);
+    }
     return err;
 }
 
 static enum err split_shards(struct job *job)
 {
     const struct disk *disk = disk_system();
+    uint32_t own = 0;
     enum err err;
 
     if (snprintf(job->parents, sizeof job->parents, "%s/parents", job->to) >= PATH_MAX)
@@ -294,11 +355,13 @@ static enum err split_shards(struct job *job)
     err = disk->make_dir(disk->ctx, job->parents);
     cli_progress_start("restore", "rows", 0);
     for (uint32_t g = 1; g < job->source.group_count && err == ERR_OK; g++) {
-        if (job->source.from[g] != NULL)
-            err = split_shard(job, g);
-        else
-            job->meta.is_partial = true;
+        own += job->source.from[g] != NULL;
+        if (job->source.from[g] != NULL && job->ends[g].index == 0)
+            err = seal_all_of(job, job->source.from[g]);
     }
+    job->meta.is_partial = own < job->meta.shards;
+    if (err == ERR_OK)
+        err = split_in_parallel(job, own);
     cli_progress_stop();
     cli_target_remove(job->parents);
     return err;

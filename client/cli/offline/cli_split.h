@@ -8,8 +8,9 @@
  * INVARIANTS  The backup is only read. The directory has one number of shards throughout, in its
  *             folders, its log, its fixed settings and each of its site maps. A new shard's log
  *             begins after the last index of its parent, in no lower term.
- * Memory      The unsealed entries of the backup's log, one seal, and what split_run() takes.
- * Thread      The main thread.
+ * Memory      The unsealed entries of the backup's log, one seal, and what split_run() takes on
+ *             each thread.
+ * Thread      The main thread. It seals the old shards, and then splits one on each core.
  */
 #ifndef CLIENT_CLI_OFFLINE_CLI_SPLIT_H
 #define CLIENT_CLI_OFFLINE_CLI_SPLIT_H

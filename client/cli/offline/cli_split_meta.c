@@ -83,6 +83,17 @@ enum err cli_split_meta_add_usage(struct cli_split_meta *meta, const struct spli
     return ERR_OK;
 }
 
+enum err cli_split_meta_add_all(struct cli_split_meta *meta, const struct cli_split_meta *other)
+{
+    enum err err = ERR_OK;
+
+    for (uint32_t i = 0; i < other->database_count; i++) {
+        for (uint32_t k = 0; k < other->databases[i].usage_count && err == ERR_OK; k++)
+            err = cli_split_meta_add_usage(meta, &other->databases[i].usages[k]);
+    }
+    return err;
+}
+
 /* ---- Limits -------------------------------------------------------------------------------- */
 
 /* The site has chosen this limit as a size for each shard. */

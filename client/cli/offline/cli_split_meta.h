@@ -35,6 +35,9 @@ void cli_split_meta_fini(struct cli_split_meta *meta);
  * ERR_NO_MEMORY. */
 MUST_CHECK enum err cli_split_meta_add_usage(struct cli_split_meta *meta,
                                              const struct split_usage *usage);
+/** The same for all that `other` has noted. */
+MUST_CHECK enum err cli_split_meta_add_all(struct cli_split_meta *meta,
+                                           const struct cli_split_meta *other);
 
 /** The limit on bytes with which no new shard evicts rows sooner than its parent; 0 stays 0. */
 uint64_t cli_split_meta_bytes(const struct cli_split_meta *meta, struct slice name, uint64_t limit);
