@@ -7,6 +7,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "client/common/protocol/site_recovery.h"
 #include "node/cluster/health/address_watch.h"
 #include "node/cluster/membership/peer_map.h"
 #include "node/cluster/repair/state/fixed_settings_file.h"
@@ -243,7 +244,8 @@ enum err worker_peers_connect(struct worker *worker)
     MEMBERS_EACH (slot, id, &node->members) {
         struct site_node member;
 
-        if (id == node->server || !members_node(&node->members, id, &member))
+        if (id == node->server || !members_node(&node->members, id, &member) ||
+            site_recovery_awaits(&member))
             continue;
         peers[count] = (struct link_peer){
             .server = id, .port = member.peer_port, .mapped = are_both_mapped(node, id)};

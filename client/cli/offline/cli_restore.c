@@ -46,7 +46,8 @@ static const char usage[] =
     "any\n"
     "nodes: each shard goes to one of them, and the site then copies it to the others.\n"
     "\n"
-    "Restore a managed site onto one node, then run millrace init there, and join the others.\n"
+    "A managed site needs --nodes. After the restores, run millrace init on the node with the\n"
+    "metadata, and millrace join on the others, which keep their restored shards.\n"
     "\n"
     "--split gives the new site more shards. Each old shard is rewritten into several, on the "
     "node\n"
@@ -84,7 +85,7 @@ static const char usage[] =
     "Examples\n"
     "  millrace restore --id 1 --cluster plant-7b /var/backups/millrace-monday /var/lib/millrace\n"
     "  millrace restore --id 2 --cluster plant-7b --nodes 1,2,3 /mnt/monday/* /var/lib/millrace\n"
-    "  millrace restore --id 1 --cluster hq-b --nodes 1 --split 16 /mnt/monday /var/lib/millrace\n"
+    "  millrace restore --id 3 --cluster hq-b --nodes 1,2,3 --split 8 /mnt/hq /var/lib/millrace\n"
     "  millrace restore --shards 5 /mnt/monday/* /var/lib/millrace\n"
     "\n"
     "Exit codes: 0 success, 1 failure, 2 usage error\n";
@@ -252,6 +253,7 @@ static enum err choose_share(struct restore *restore)
     warn_of_old_arbiter(restore, &newest->map);
     site_recovery_found(&newest->map, nodes->list, nodes->count, restore->arbiter,
                         &restore->recovery);
+    restore->recovery.groups[0].end = newest->ends[0];
     for (uint32_t g = 0; g < newest->group_count && err == ERR_OK; g++) {
         const char *elsewhere;
 
@@ -296,20 +298,32 @@ static const char *find_fixed_settings(const struct restore *restore)
     return restore->parts[at].dir;
 }
 
-/* Nodes without keys could not connect, and only a site of one node can make new ones. */
+/* Nodes without keys could not connect, and only --nodes lets them join with new ones. */
 static enum err check_managed(const struct restore *restore)
 {
-    for (uint32_t i = 0; i < restore->part_count; i++) {
-        const struct site_map *map = &restore->parts[i].map;
+    const struct site_map *map = &restore->parts[0].map;
 
-        if (site_map_has_keys(map) &&
-            (restore->nodes.count > 0 ? restore->nodes.count : map->node_count) > 1)
-            return err_set(ERR_INVALID,
-                           "a backup of a managed site has no keys: restore it onto one node, with "
-                           "--nodes %" PRIu64 ", run millrace init there, and join the others",
-                           restore->node);
-    }
+    if (restore->nodes.count == 0 && site_map_has_keys(map) && map->node_count > 1)
+        return err_set(ERR_INVALID,
+                       "a backup of a managed site has no keys: restore it with --nodes, then run "
+                       "millrace init on the first node, and millrace join on the others");
     return ERR_OK;
+}
+
+static void explain_next_step(const struct restore *restore)
+{
+    uint64_t first = site_recovery_keeper(&restore->recovery, 0);
+
+    if (restore->nodes.count < 2 || !site_map_has_keys(&best_part(restore, 0)->map))
+        return;
+    if (restore->node == first)
+        cli_error("restore", 0, "next, run millrace init --name %s --site-key FILE here",
+                  restore->cluster);
+    else
+        cli_error("restore", 0,
+                  "next, run millrace join here, with the token that millrace init prints on node "
+                  "%" PRIu64,
+                  first);
 }
 
 /* A copy that has the original's client_id would take its messages from the broker. */
@@ -341,7 +355,7 @@ static enum err prepare_revocations(struct restore *restore)
     if (revocations->is_replicated && revocations->from_count > 0)
         return err_set(ERR_INVALID,
                        "--revocations-from needs --nodes, unless the site has one node");
-    return ERR_OK;
+    return restore->copy.from[0] != NULL ? cli_revocations_check(revocations) : ERR_OK;
 }
 
 static enum err restore_site(struct restore *restore)
@@ -552,6 +566,7 @@ static int check_usage(const struct restore *restore, int argc)
 static int run(struct restore *restore, char **dirs)
 {
     enum err err = open_parts(restore, dirs);
+    int code;
 
     restore->copy.node = restore->node;
     restore->copy.cluster = key_hash(restore->cluster, strlen(restore->cluster));
@@ -564,7 +579,10 @@ static int run(struct restore *restore, char **dirs)
                          restore->cluster);
     else if (err == ERR_OK)
         err = restore_site(restore);
-    return cli_target_verify("restore", err, restore->to, restore->json);
+    code = cli_target_verify("restore", err, restore->to, restore->json);
+    if (code == CLI_OK)
+        explain_next_step(restore);
+    return code;
 }
 
 static int parse_id(const struct cli_option *option, char *value)

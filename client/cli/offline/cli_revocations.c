@@ -38,18 +38,26 @@ struct job {
 
 /* ---- Finding the newest state ---------------------------------------------------------------- */
 
-static enum err check_site(const struct later *later, const char *dir)
+static enum err check_site(const struct cli_part *backup, const char *dir)
 {
     struct cli_part *part = malloc(sizeof *part);
     enum err err = part == NULL ? err_set(ERR_NO_MEMORY, "no memory to read %s", dir)
                                 : cli_part_open(dir, part);
 
-    if (err == ERR_OK && part->cluster == later->part->cluster)
+    if (err == ERR_OK && part->cluster == backup->cluster)
         err = cli_part_find_map(part);
-    if (err == ERR_OK &&
-        (part->cluster != later->part->cluster || part->map.site != later->part->map.site))
-        err = err_set(ERR_INVALID, "%s is not of the same site as %s", dir, later->part->dir);
+    if (err == ERR_OK && (part->cluster != backup->cluster || part->map.site != backup->map.site))
+        err = err_set(ERR_INVALID, "%s is not of the same site as %s", dir, backup->dir);
     free(part);
+    return err;
+}
+
+enum err cli_revocations_check(const struct cli_revocations *revocations)
+{
+    enum err err = ERR_OK;
+
+    for (size_t i = 0; i < revocations->from_count && err == ERR_OK; i++)
+        err = check_site(revocations->backup, revocations->from[i]);
     return err;
 }
 
@@ -58,7 +66,7 @@ static enum err check_site(const struct later *later, const char *dir)
 static enum err take_dir(struct later *later, const char *dir)
 {
     struct cli_state state;
-    enum err err = check_site(later, dir);
+    enum err err = check_site(later->part, dir);
 
     if (err == ERR_OK)
         err = cli_state_load(dir, true, &state);
@@ -95,7 +103,7 @@ static bool is_trusted(const struct later *later, const char *dir)
 
 static void consider(struct later *later, const char *dir)
 {
-    if (!cli_part_has_name(dir, "log") || check_site(later, dir) != ERR_OK)
+    if (!cli_part_has_name(dir, "log") || check_site(later->part, dir) != ERR_OK)
         return;
     if (!is_trusted(later, dir))
         cli_error("restore", 0,

@@ -27,6 +27,9 @@ struct cli_revocations {
     bool is_replicated; /* Other nodes get the same replica of the meta group. */
 };
 
+/** Check the directories of `from` before the copy, which may take hours. Errors as below. */
+MUST_CHECK enum err cli_revocations_check(const struct cli_revocations *revocations);
+
 /** Complete the finished copy in `dir`. Print the backup's date, what was carried forward, and the
  * admins to standard error. ERR_INVALID: a directory of `from` is of another site; the errors of
  * cli_part_open(), cli_state_load(), cli_carry.h and the log. */

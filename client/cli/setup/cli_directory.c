@@ -11,11 +11,13 @@
 
 #include "client/cli/admin/cli_device.h"
 #include "client/cli/admin/cli_json.h"
+#include "client/cli/offline/cli_fsck.h"
 #include "client/cli/offline/cli_part.h"
 #include "client/cli/offline/cli_target.h"
 #include "client/cli/setup/cli_running.h"
 #include "client/common/protocol/set_aside.h"
 #include "replication/restart/restart_report.h"
+#include "storage/disk/dry_disk.h"
 #include "storage/disk/twin.h"
 
 #define STAGING "joining-"
@@ -40,26 +42,47 @@ static int lock(const char *dir, int flags)
     return fd;
 }
 
+/* A node without the metadata may have no shard either, so only its log says whose it is. */
+static void read_share(const char *dir, const struct site_recovery *command,
+                       struct cli_directory *directory)
+{
+    uint64_t first = site_recovery_keeper(command, 0), node, cluster;
+    struct dry_disk dry;
+
+    if (first == 0 ||
+        cli_fsck_log_owner(dry_disk_init(&dry, disk_system()), cli_machine_path(dir, "log").text,
+                           &node, &cluster) != ERR_OK ||
+        node == first)
+        return;
+    directory->share = site_recovery_share_of(command, cluster, node);
+    directory->first_node = first;
+}
+
 /* The log has the map of the former site until the node has started, and has committed the new one.
- * `part->map` is the newest one of the log. */
-static bool is_restored(const struct cli_part *part)
+ * `map` is the newest one of the log. */
+static void read_restore(const char *dir, const struct site_map *map,
+                         struct cli_directory *directory)
 {
     struct restart_report *report = calloc(1, sizeof *report);
     struct site_recovery *command = calloc(1, sizeof *command);
     struct bytes buffer = {0};
-    bool is =
-        report != NULL && command != NULL &&
-        restart_report_load(disk_system(), part->dir, &buffer, report) == ERR_OK &&
-        (report->plan != RESTART_REPORT_NO_PLAN ||
-         (report->command.size > 0 &&
-          site_recovery_decode(report->command.data, report->command.size, command) == ERR_OK &&
-          command->restored && command->map.node_count == 1 &&
-          command->map.version >= part->map.version));
 
+    if (report != NULL && command != NULL &&
+        restart_report_load(disk_system(), dir, &buffer, report) == ERR_OK) {
+        bool has_plan = report->plan != RESTART_REPORT_NO_PLAN;
+        bool restores =
+            report->command.size > 0 &&
+            site_recovery_decode(report->command.data, report->command.size, command) == ERR_OK &&
+            command->restored;
+
+        directory->is_restored = has_plan || (restores && command->map.node_count == 1 &&
+                                              command->map.version >= map->version);
+        if (has_plan && restores)
+            read_share(dir, command, directory);
+    }
     bytes_fini(&buffer);
     free(command);
     free(report);
-    return is;
 }
 
 /* Each term of a shard begins with one entry that has no rows. */
@@ -83,7 +106,7 @@ static void read_running(const struct cli_machine *machine, struct cli_directory
         directory->site = strtoull(cli_json_string(site, "site_id"), NULL, 16);
         directory->node_count = (uint32_t)json_array_size(json_object_get(site, "nodes"));
     }
-    if (directory->runs_managed && cli_json_flag(status, "ready"))
+    if (directory->runs_managed && cli_running_serves(status))
         directory->keys = KEYRING_MEMBER;
     directory->has_rows = !cli_json_flag(status, "ready");
     for (size_t i = 0; i < json_array_size(shards); i++)
@@ -122,7 +145,6 @@ static void read_log(const char *dir, struct cli_part *part, struct cli_director
         return;
     if (!directory->is_running)
         read_stopped(part, directory);
-    directory->is_restored = is_restored(part);
     directory->node = part->node;
     directory->cluster_hash = part->cluster;
     directory->shards = part->group_count - 1;
@@ -188,6 +210,8 @@ int cli_directory_survey(const struct cli_machine *machine, const void *input, v
     directory->has_log = cli_part_has_name(dir, "log");
     find_flash(dir, directory);
     read_log(dir, part, directory);
+    if (directory->has_log)
+        read_restore(dir, &part->map, directory);
     if (directory->is_running)
         read_running(machine, directory);
     directory->has_rows |= has_segments(dir);
@@ -276,9 +300,18 @@ static enum err set_aside(const char *dir)
     return sync_dir(dir);
 }
 
+enum err cli_directory_forget_site(const struct cli_machine *machine)
+{
+    const char *membership = machine->settings.membership_file;
+
+    if (unlink(membership) != 0 && access(membership, F_OK) == 0)
+        return err_set(ERR_IO, "cannot remove %s", membership);
+    return ERR_OK;
+}
+
 enum err cli_directory_set_aside(const struct cli_machine *machine)
 {
-    const char *dir = machine->settings.data_dir, *membership = machine->settings.membership_file;
+    const char *dir = machine->settings.data_dir;
     int fd = lock(dir, O_RDWR | O_CREAT);
     enum err err = ERR_OK;
 
@@ -288,8 +321,8 @@ enum err cli_directory_set_aside(const struct cli_machine *machine)
     if (cli_part_has_name(dir, "log") || cli_part_has_name(dir, "epoch") ||
         cli_part_has_name(dir, KEYRING_FOLDER) || cli_part_has_name(dir, SET_ASIDE_PARTIAL))
         err = set_aside(dir);
-    if (err == ERR_OK && unlink(membership) != 0 && access(membership, F_OK) == 0)
-        err = err_set(ERR_IO, "cannot remove %s", membership);
+    if (err == ERR_OK)
+        err = cli_directory_forget_site(machine);
     (void)close(fd);
     return err;
 }

@@ -18,6 +18,7 @@
 #include "client/cli/setup/cli_machine.h"
 #include "client/common/net/keyring.h"
 #include "client/common/protocol/member_file.h"
+#include "client/common/protocol/site_recovery.h"
 
 struct cli_directory {
     enum keyring_state keys; /* KEYRING_MEMBER also if the node has only just founded its site. */
@@ -31,7 +32,11 @@ struct cli_directory {
     uint64_t node, cluster_hash; /* From the log; 0 if there is none, or it is unreadable. */
     uint64_t site;               /* The site's ID; 0 if it is not known. */
     uint32_t node_count, shards; /* Likewise. */
-    char flash[8];               /* "SD" or "eMMC" if it is on such a device; otherwise empty. */
+    /* If it was restored for a node that has to join, and has not started since: what it tells the
+     * site, and the node that has the metadata. Otherwise zeros. */
+    struct site_recovery_share share;
+    uint64_t first_node;
+    char flash[8]; /* "SD" or "eMMC" if it is on such a device; otherwise empty. */
 };
 
 /** The step that describes the directory in a struct cli_directory. It changes nothing. */
@@ -45,6 +50,9 @@ MUST_CHECK enum err cli_directory_save_member(const char *dir, const struct memb
 /** Move an old node's files into a new folder, if there are any, and print its name. ERR_BUSY: the
  * node is running. */
 MUST_CHECK enum err cli_directory_set_aside(const struct cli_machine *machine);
+
+/** Remove the machine's record of the site that it was in. ERR_IO. */
+MUST_CHECK enum err cli_directory_forget_site(const struct cli_machine *machine);
 
 struct cli_machine_path cli_directory_staging(const struct cli_machine *machine,
                                               struct invitation_id id);

@@ -47,6 +47,9 @@ static const char usage[] =
     "to\n"
     "do restarts nothing, and ends with the line \"Nothing was changed.\"\n"
     "\n"
+    "After millrace restore with several --nodes, it prints a token for those that have yet to\n"
+    "join, even without --nodes.\n"
+    "\n"
     "Examples\n"
     "  sudo millrace init --name plant-7 --nodes 3\n"
     "  sudo millrace init --name plant-7b --site-key /mnt/safe/site.key\n"
@@ -194,6 +197,12 @@ static int check_alone(const struct init *init)
 
     if (init->sets_aside)
         return CLI_OK;
+    if (directory->share.node != 0)
+        return CLI_MACHINE_FAIL(machine,
+                                "this machine was restored as node %" PRIu64 ". Run millrace init "
+                                "on node %" PRIu64 ", which has the site's metadata, and then "
+                                "millrace join here",
+                                directory->share.node, directory->first_node);
     if (machine->has_member_file && !directory->has_log && directory->keys == KEYRING_NONE)
         return CLI_MACHINE_FAIL(machine,
                                 "this machine belongs to a site, but %s is empty. Mount its disk, "
@@ -208,7 +217,7 @@ static int check_alone(const struct init *init)
         (directory->node_count == 0 && machine->settings.lists_others && !machine->has_member_file))
         return CLI_MACHINE_FAIL(machine,
                                 "this node belongs to a site of several nodes, which cannot become "
-                                "managed. Restore a backup onto one node, or add --set-aside to "
+                                "managed. Restore a backup, or add --set-aside to "
                                 "found a new site");
     return CLI_OK;
 }
@@ -539,22 +548,25 @@ static int announce(const struct cli_machine *machine, const void *input, void *
     const struct member_file *member = &init->setup.member;
     const struct site_node *node = &member->node;
     json_t *status;
-    size_t count;
+    size_t count, awaited;
     int code = cli_running_wait_ready(machine, &status);
 
     (void)result;
     if (code != CLI_OK)
         return code;
     count = json_array_size(json_object_get(json_object_get(status, "site"), "nodes"));
-    json_decref(status);
+    awaited = cli_running_count_awaited(status);
     printf(
         "Node %" PRIu64 " of %s is serving at %s, with TLS and authentication. Open TCP ports %u, "
         "%u and %u.\nKeep a copy of %s/" KEYRING_FOLDER "/site.key: backups do not contain it.\n",
         node->id, member->name, node->host, node->native_port, node->http_port, node->peer_port,
         machine->settings.data_dir);
     explain_web_ui(member, cli_machine_sudo(machine));
-    if (init->nodes > count)
-        return invite_nodes(machine, (uint32_t)(init->nodes - count));
+    if (awaited > 0)
+        cli_running_print_awaited(status);
+    json_decref(status);
+    if (init->nodes > count || awaited > 0)
+        return invite_nodes(machine, (uint32_t)(max_u64(init->nodes, count) - count + awaited));
     if (count == 1)
         printf("This node has the only copy of the data. To add nodes, run %smillrace cluster "
                "invite.\n",

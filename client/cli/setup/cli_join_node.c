@@ -6,6 +6,9 @@
  *
  * Before that rename, a repeat sends the same JOIN again, which spends nothing. After it, the
  * machine is a member, and a repeat does not need the invitation.
+ *
+ * A directory that `millrace restore` has made for one of several nodes is kept. The JOIN describes
+ * it, and the site admits the machine as that node, or not at all.
  */
 #include <errno.h>
 #include <inttypes.h>
@@ -20,6 +23,11 @@
 #include "storage/disk/file.h"
 
 #define TOKEN_FILE "token"
+
+struct joiner {
+    const struct invitation_token *token;
+    struct site_recovery_share share; /* Zeroed: the node joins without data. */
+};
 
 struct admission {
     struct member_file member;
@@ -79,10 +87,11 @@ static enum err save_response(const char *staging, const struct join_response *r
 static int redeem(const struct cli_machine *machine, const void *input, void *result)
 {
     static struct cli_redeemed redeemed; /* It is large. */
-    const struct invitation_token *token = input;
+    const struct joiner *joiner = input;
+    const struct invitation_token *token = joiner->token;
     struct admission *admission = result;
     struct cli_machine_path staging = cli_directory_staging(machine, cli_redeem_id(token));
-    struct join_request request = {.node = machine->settings.node};
+    struct join_request request = {.node = machine->settings.node, .restored = joiner->share};
     bool is_new = false;
     enum err err = cli_directory_make(machine->settings.data_dir);
 
@@ -107,10 +116,11 @@ static int redeem(const struct cli_machine *machine, const void *input, void *re
 
 static int install_keys(const struct cli_machine *machine, const void *input, void *result)
 {
-    const struct member_file *member = input;
+    const struct joiner *joiner = input;
     const char *dir = machine->settings.data_dir;
-    struct cli_machine_path staging = cli_directory_staging(machine, member->invitation);
-    enum err err = cli_directory_set_aside(machine);
+    struct cli_machine_path staging = cli_directory_staging(machine, cli_redeem_id(joiner->token));
+    enum err err = joiner->share.node != 0 ? cli_directory_forget_site(machine)
+                                           : cli_directory_set_aside(machine);
 
     (void)result;
     if (err == ERR_OK && rename(cli_machine_path(staging.text, KEYRING_FOLDER).text,
@@ -125,13 +135,27 @@ static int install_keys(const struct cli_machine *machine, const void *input, vo
 
 /* ---- The command ----------------------------------------------------------------------------- */
 
+static bool keeps_share(const struct cli_setup *setup)
+{
+    const struct cli_directory *directory = &setup->directory;
+
+    return directory->share.node != 0 && !setup->machine.options.set_aside &&
+           !directory->is_half_aside && !directory->is_running && directory->keys == KEYRING_NONE;
+}
+
 static int check_directory(const struct cli_setup *setup)
 {
     const struct cli_directory *directory = &setup->directory;
 
-    if (setup->machine.options.set_aside || directory->is_half_aside ||
+    if (setup->machine.options.set_aside || directory->is_half_aside || keeps_share(setup) ||
         (!directory->has_rows && directory->node_count <= 1))
         return CLI_OK;
+    if (directory->is_restored && directory->share.node == 0 && directory->keys == KEYRING_NONE)
+        return CLI_MACHINE_FAIL(&setup->machine,
+                                "%s has the metadata of a restored site, so nothing was changed. "
+                                "Run millrace init here, or add --set-aside to move its files into "
+                                "a subfolder, and join without them",
+                                setup->machine.settings.data_dir);
     return CLI_MACHINE_FAIL(&setup->machine,
                             "%s %s, so nothing was changed. With --set-aside, its files are moved "
                             "into a subfolder, and the node joins without them",
@@ -144,12 +168,15 @@ static int enter(struct cli_setup *setup, const struct invitation_token *token)
 {
     static struct admission admission; /* It is large. */
     const struct cli_machine *machine = &setup->machine;
+    struct joiner joiner = {.token = token};
     int code = check_directory(setup);
 
+    if (keeps_share(setup))
+        joiner.share = setup->directory.share;
     if (code == CLI_OK)
         code = cli_setup_check(setup, true);
     if (code == CLI_OK)
-        code = cli_machine_run(machine, redeem, token, &admission, sizeof admission);
+        code = cli_machine_run(machine, redeem, &joiner, &admission, sizeof admission);
     if (code != CLI_OK)
         return code;
     cli_changes_note();
@@ -157,7 +184,7 @@ static int enter(struct cli_setup *setup, const struct invitation_token *token)
     setup->site = admission.site;
     setup->has_new_keys = true;
     code = cli_setup_disable(setup);
-    return code == CLI_OK ? cli_machine_run(machine, install_keys, &setup->member, NULL, 0) : code;
+    return code == CLI_OK ? cli_machine_run(machine, install_keys, &joiner, NULL, 0) : code;
 }
 
 /* A restored site has the ID of the original, and may have its CA, so the name tells them apart,

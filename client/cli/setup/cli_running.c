@@ -63,6 +63,43 @@ static const json_t *members_of(const json_t *status)
     return json_object_get(json_object_get(status, "site"), "nodes");
 }
 
+bool cli_running_serves(const json_t *status)
+{
+    return cli_json_flag(status, "ready") ||
+           strcmp(cli_json_string(status, "ready_reason"), "restore incomplete") == 0;
+}
+
+static bool is_awaited(const json_t *node)
+{
+    return strcmp(cli_json_string(node, "state"), "awaited") == 0;
+}
+
+size_t cli_running_count_awaited(const json_t *status)
+{
+    const json_t *members = members_of(status);
+    size_t count = 0;
+
+    for (size_t at = 0; at < json_array_size(members); at++)
+        count += is_awaited(json_array_get(members, at));
+    return count;
+}
+
+void cli_running_print_awaited(const json_t *status)
+{
+    const json_t *members = members_of(status);
+    const char *separator = cli_running_count_awaited(status) == 1 ? " " : "s ";
+
+    printf("The restore is complete once node");
+    for (size_t at = 0; at < json_array_size(members); at++) {
+        if (is_awaited(json_array_get(members, at))) {
+            printf("%s%" PRId64, separator, cli_json_integer(json_array_get(members, at), "id"));
+            separator = ", ";
+        }
+    }
+    printf(" %s joined.%s\n", cli_running_count_awaited(status) == 1 ? "has" : "have",
+           cli_json_flag(status, "ready") ? "" : " Until then, queries fail.");
+}
+
 /* ---- Ports ----------------------------------------------------------------------------------- */
 
 /* Returns NULL if a connection succeeds, and otherwise the reason. */
@@ -102,7 +139,7 @@ static void report_ports(const struct cli_machine *machine, const json_t *status
         const json_t *node = json_array_get(members, at);
         const char *host = cli_json_string(node, "host");
 
-        if (cli_json_integer(node, "id") == cli_json_integer(status, "server"))
+        if (cli_json_integer(node, "id") == cli_json_integer(status, "server") || host[0] == '\0')
             continue;
         for (size_t i = 0; i < sizeof keys / sizeof *keys; i++) {
             const char *reason = probe(host, cli_json_integer(node, keys[i]));
@@ -181,7 +218,7 @@ static void show_progress(const struct cli_machine *machine, const json_t *statu
 
 static bool is_ready(const json_t *status)
 {
-    return cli_json_flag(status, "ready") && members_of(status) != NULL;
+    return cli_running_serves(status) && members_of(status) != NULL;
 }
 
 static int wait_until(const struct cli_machine *machine, bool (*is_done)(const json_t *status),
@@ -228,7 +265,9 @@ int cli_running_wait_ready(const struct cli_machine *machine, json_t **ret_statu
 
 static bool is_settled(const json_t *status)
 {
-    return is_ready(status) && cli_json_flag(json_object_get(status, "site"), "settled") &&
+    return is_ready(status) &&
+           (cli_json_flag(json_object_get(status, "site"), "settled") ||
+            cli_running_count_awaited(status) > 0) &&
            json_array_size(json_object_get(status, "rejoining")) == 0;
 }
 
@@ -265,6 +304,13 @@ int cli_running_wait_replicas(const struct cli_machine *machine, const struct me
     const json_t *members, *own;
     int code = wait_until(machine, is_settled, &status);
 
+    if (code == CLI_OK && cli_running_count_awaited(status) > 0) {
+        report_ports(machine, status);
+        printf("Node %" PRIu64 " has joined %s. ", member->node.id, cli_running_site_name(status));
+        cli_running_print_awaited(status);
+        json_decref(status);
+        return CLI_OK;
+    }
     if (code == CLI_OK)
         code = cli_cluster_wait_settled(machine->command, &options,
                                         (int64_t)machine->options.timeout_ms * NS_PER_MS, &site);

@@ -21,9 +21,17 @@ int cli_running_connect(const struct cli_machine *machine, struct millrace **ret
 /** The name of the site that people see. It is borrowed from the status. */
 const char *cli_running_site_name(const json_t *status);
 
+/** Whether the node is ready, or lacks only the shards of restored nodes that have yet to join. */
+bool cli_running_serves(const json_t *status);
+/** The number of restored nodes that have yet to join. */
+size_t cli_running_count_awaited(const json_t *status);
+/** Print a line that names them. There must be one. */
+void cli_running_print_awaited(const json_t *status);
+
 /** Wait until the node serves. The caller owns its status. */
 int cli_running_wait_ready(const struct cli_machine *machine, json_t **ret_status);
-/** Wait until the node has its replicas, and print which failures the site tolerates. */
+/** Wait until the node has its replicas, and print which failures the site tolerates. While other
+ * restored nodes have yet to join, only wait until it serves, and name them. */
 int cli_running_wait_replicas(const struct cli_machine *machine, const struct member_file *member);
 
 /** Give the node this address in the site map, unless it has it. */

@@ -136,7 +136,8 @@ static void list_nodes(const struct member_file *member, const json_t *status,
         struct invitation_address *address = &token.site.addresses[token.site.address_count];
 
         if (token.site.address_count == INVITATION_ADDRESSES_MAX ||
-            cli_json_integer(node, "id") == (int64_t)member->node.id)
+            cli_json_integer(node, "id") == (int64_t)member->node.id ||
+            cli_json_string(node, "host")[0] == '\0')
             continue;
         (void)snprintf(address->host, sizeof address->host, "%s", cli_json_string(node, "host"));
         address->port = (uint16_t)cli_json_integer(node, "native_port");

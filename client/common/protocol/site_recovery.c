@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "storage/base/check.h"
+#include "storage/base/types.h"
 
 enum { META = 0, SURVEY_FORMAT = 1, SURVEY_ROW_SIZE = 19 };
 
@@ -21,6 +22,56 @@ uint64_t site_recovery_restorer(const struct site_map *map, uint32_t group)
 
     /* A group whose voters were all retired while it moved has the index of its last report. */
     return map->version != 0 && of->voters == 0 && of->index == 0 ? map->nodes[of->leader].id : 0;
+}
+
+/* ---- Awaited nodes ------------------------------------------------------------------------- */
+
+uint32_t site_recovery_awaited(const struct site_map *map)
+{
+    uint32_t set = 0;
+
+    for (uint32_t at = 0; at < map->node_count && map->version != 0; at++)
+        set |= site_recovery_awaits(&map->nodes[at]) ? site_bit(at) : 0;
+    return set;
+}
+
+bool site_recovery_awaits_group(const struct site_map *map, uint32_t group)
+{
+    uint32_t voters = map->groups[group].voters;
+
+    return map->version != 0 && site_count(voters) == 1 &&
+           site_recovery_awaits(&map->nodes[__builtin_ctz(voters)]);
+}
+
+uint32_t site_recovery_first_awaited(const struct site_map *map)
+{
+    if (site_recovery_awaited(map) == 0)
+        return 0;
+    for (uint32_t g = META + 1; g < map->group_count; g++) {
+        if (site_recovery_awaits_group(map, g))
+            return g;
+    }
+    return 0;
+}
+
+static uint64_t digest_with(uint64_t digest, uint64_t word)
+{
+    const uint64_t words[] = {digest, word};
+
+    return key_hash(words, sizeof words);
+}
+
+struct site_recovery_share site_recovery_share_of(const struct site_recovery *command,
+                                                  uint64_t cluster, uint64_t node)
+{
+    const struct site_map *map = &command->map;
+    uint64_t digest = digest_with(digest_with(cluster, map->site), map->version);
+
+    for (uint32_t at = 0; at < map->node_count; at++)
+        digest = digest_with(digest, map->nodes[at].id << 1 | map->nodes[at].arbiter);
+    for (uint32_t g = 0; g < map->group_count; g++)
+        digest = digest_with(digest, site_recovery_keeper(command, g));
+    return (struct site_recovery_share){node, digest, command->groups[META].end};
 }
 
 /* ---- Edits --------------------------------------------------------------------------------- */

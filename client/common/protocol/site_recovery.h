@@ -11,6 +11,10 @@
  *          can have reached. The meta group accepts it in place of the next version.
  * ORPHANS  All shards without a replica have the same node as their target. Only that node may
  *          restore them, so no two nodes begin the same recovery generation.
+ * AWAITED  A restore knows no addresses. A site with its own CA takes them from cluster.nodes. In a
+ *          managed site, a node stays *awaited*, without a host or a key, until its machine joins
+ *          with the directory that was restored for it. It is the only voter of its shards, so they
+ *          have no leader until then, and no other node can take them for empty.
  * BYTES    See "Restart history" in docs/internals/shard-files.md.
  * Memory   A command holds no pointers. It takes about 55 KiB.
  * Thread   Any. The functions are pure.
@@ -39,7 +43,8 @@ struct site_recovery {
     uint32_t stale; /* The nodes that give up every replica of which they are not the keeper. */
     struct site_recovery_group {
         bool anew;
-        struct site_log_end end; /* The keeper's last entry at the time when it was chosen. */
+        /* The keeper's last entry when it was chosen. A restore sets it only for the meta group. */
+        struct site_log_end end;
     } groups[SITE_GROUPS_MAX];
 };
 
@@ -48,6 +53,29 @@ uint64_t site_recovery_keeper(const struct site_recovery *command, uint32_t grou
 
 /** The node that may restore a shard without a replica; 0: the group has a replica. */
 uint64_t site_recovery_restorer(const struct site_map *map, uint32_t group);
+
+/** Whether the machine of a restored node has yet to join. */
+static inline bool site_recovery_awaits(const struct site_node *node)
+{
+    return node->host[0] == '\0';
+}
+/** The set of those nodes. */
+uint32_t site_recovery_awaited(const struct site_map *map);
+/** Whether only such a node has the group. */
+bool site_recovery_awaits_group(const struct site_map *map, uint32_t group);
+/** The first such group; 0: there is none. */
+uint32_t site_recovery_first_awaited(const struct site_map *map);
+
+/** What a machine says of its restored directory when it joins. */
+struct site_recovery_share {
+    uint64_t node; /* 0: it has no such directory. */
+    /* It is equal on all machines that were restored from the same site with the same options. */
+    uint64_t digest;
+    struct site_log_end metadata; /* The newest that its backups had. */
+};
+/** Describe the directory of `node` after a restore. `cluster` is the hash of the new name. */
+struct site_recovery_share site_recovery_share_of(const struct site_recovery *command,
+                                                  uint64_t cluster, uint64_t node);
 
 /* ---- Choosing a command -------------------------------------------------------------------- */
 

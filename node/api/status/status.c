@@ -2,6 +2,7 @@
 
 #include <inttypes.h>
 
+#include "client/common/protocol/site_recovery.h"
 #include "node/api/status/status_internal.h"
 #include "node/cluster/health/link_watch.h"
 #include "node/cluster/health/site_reports.h"
@@ -83,6 +84,28 @@ static enum err check_leader(const struct node *node, uint32_t group)
     return ERR_OK;
 }
 
+static bool is_awaited(const struct node *node, uint32_t group)
+{
+    bool is = site_recovery_awaits_group(members_lock(&node->members), group);
+
+    members_unlock(&node->members);
+    return is;
+}
+
+static enum err check_restored(const struct node *node)
+{
+    const struct site_map *map = members_lock(&node->members);
+    uint32_t group = site_recovery_first_awaited(map);
+    uint64_t keeper = site_map_first_id(map, map->groups[group].voters);
+
+    members_unlock(&node->members);
+    if (group == 0)
+        return ERR_OK;
+    return err_set(ERR_NOT_FOUND,
+                   "the restore is incomplete: node %" PRIu64 " has not joined with shard %" PRIu32,
+                   keeper, shard_of_group(group));
+}
+
 static enum err check_ready(const struct node *node)
 {
     uint32_t group;
@@ -110,7 +133,7 @@ static enum err check_ready(const struct node *node)
         return err_set(ERR_UNAVAILABLE, "group %u is rejoining with the state of the other nodes",
                        group);
     for (uint32_t g = 0; g < node->groups; g++) {
-        if (check_leader(node, g) != ERR_OK)
+        if (check_leader(node, g) != ERR_OK && !is_awaited(node, g))
             return ERR_UNAVAILABLE;
     }
     if (founding_check_ready(node) != ERR_OK)
@@ -126,7 +149,7 @@ enum err status_ready(const struct node *node)
 
     err_save(&why, check_ready(node));
     if (why.code == ERR_OK)
-        return ERR_OK;
+        return check_restored(node);
     /* The likely cause comes first, since a long message is truncated. */
     if (why.code == ERR_UNAVAILABLE && !node->options.tls.managed && status_tls_has_problem(node))
         return err_set(why.code, "%s; %s", err_detail(), why.detail);

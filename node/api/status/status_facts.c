@@ -143,13 +143,15 @@ static void gather_process(struct worker *worker, struct status_facts *facts)
 {
     const struct options *options = worker_options(worker);
     const struct node *node = worker->node;
+    enum err ready = status_ready(node);
     struct rusage usage;
 
     facts->version = MILLRACE_VERSION_TEXT;
     facts->name = node->options.node.name;
     facts->cluster = node->options.cluster.id;
     facts->site_name = options->site.name[0] != '\0' ? options->site.name : facts->cluster;
-    facts->is_ready = status_ready(node) == ERR_OK;
+    facts->is_ready = ready == ERR_OK;
+    facts->awaits_shards = ready == ERR_NOT_FOUND;
     STATUS_SET_TEXT(facts->ready_detail, facts->is_ready ? "" : err_detail());
     facts->state = state_of(node, facts);
     facts->founding_failed = !facts->is_ready && authority_founding_failed(node);

@@ -210,7 +210,7 @@ struct status_facts {
     bool is_incomplete; /* Memory ran out. status_facts_new() returns no such facts. */
     uint64_t now_ms, server;
     const char *version, *name, *cluster, *site_name, *state;
-    bool is_ready, founding_failed, drain_persists, is_center, lacks_descriptors;
+    bool is_ready, founding_failed, awaits_shards, drain_persists, is_center, lacks_descriptors;
     bool groups_have_caught_up, has_caught_up; /* The latter also requires that none rejoins. */
     char ready_detail[ERR_DETAIL_MAX], refusal[ERR_DETAIL_MAX];
     uint32_t level, supported_level, workers, connections, connections_max, refused_peers, replicas;

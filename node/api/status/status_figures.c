@@ -379,6 +379,8 @@ static json_t *node_json(const struct status_facts *facts)
         figure_set(root, "drain_persists", json_true());
     if (facts->founding_failed)
         figure_set(root, "ready_reason", json_string("founding failed"));
+    if (facts->awaits_shards)
+        figure_set(root, "ready_reason", json_string("restore incomplete"));
     figure_set(root, "clock", figure_json(clock_figures, facts));
     figure_set(root, "disk", figure_json(disk_figures, facts));
     figure_set(root, "write_budget", figure_json(write_budget_figures, facts));

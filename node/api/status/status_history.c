@@ -59,7 +59,8 @@ static void note_own(const struct node *node, struct status_facts *facts,
 {
     uint32_t voters = facts->history.voters, count = facts->history.nodes.count;
     /* A recovery gives up data, and is no cure for a node that its peers cannot find, or refuse. */
-    bool is_stuck = site->stuck && !facts->address.is_at_fault && trust_refused(node, true) == 0;
+    bool is_stuck = site->stuck && !facts->address.is_at_fault && trust_refused(node, true) == 0 &&
+                    (facts->site == NULL || site_recovery_awaited(&facts->site->map) == 0);
 
     if (own->standing == RESTART_STALE)
         note(facts, "keeps its data, and begins again when all others are up and serve");
@@ -90,6 +91,17 @@ static void note_lost_shards(struct status_facts *facts)
              ", run millrace restore --shards %" PRIu32 " BACKUP DATA_DIR there, and start it",
              group->shard, restorer, group->shard);
     }
+}
+
+static void note_awaited(struct status_facts *facts)
+{
+    const struct site_map *map = &facts->site->map;
+
+    SITE_EACH (at, site_recovery_awaited(map))
+        note(facts,
+             "node %" PRIu64 " has not joined the restored site: on its machine, run millrace "
+             "restore --id %" PRIu64 " as on the others, and then millrace join",
+             map->nodes[at].id, map->nodes[at].id);
 }
 
 void status_history_gather(struct node *node, struct status_facts *facts)
@@ -123,6 +135,8 @@ void status_history_gather(struct node *node, struct status_facts *facts)
     history->whole_s = own.current_s;
     history->is_stuck = site.stuck;
     note_own(node, facts, &own, &site);
-    if (facts->site != NULL)
-        note_lost_shards(facts);
+    if (facts->site == NULL)
+        return;
+    note_lost_shards(facts);
+    note_awaited(facts);
 }

@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "client/common/protocol/site_recovery.h"
 #include "node/cluster/membership/planner_space.h"
 #include "storage/base/check.h"
 #include "storage/base/integers.h"
@@ -462,7 +463,7 @@ bool planner_step(struct site_map *map, const struct planner_facts *facts,
     struct site_group *group;
     uint8_t leader;
 
-    if (!find_step(&survey, ret_move, &leader))
+    if (site_recovery_first_awaited(map) != 0 || !find_step(&survey, ret_move, &leader))
         return false;
     check_step(&survey, ret_move);
     group = &map->groups[ret_move->group];
@@ -494,6 +495,9 @@ enum planner_wait planner_waits_for(const struct site_map *map, const struct pla
     struct planner_move move;
     uint8_t leader;
 
+    *ret_group = site_recovery_first_awaited(map);
+    if (*ret_group != 0)
+        return PLANNER_QUORUM;
     for (uint32_t g = 0; g < map->group_count; g++) {
         const struct site_group *group = &map->groups[g];
         uint32_t missing = site_map_holders(map, g) & ~group->voters & ~group->learners;

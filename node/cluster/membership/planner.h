@@ -18,6 +18,8 @@
  *             one that has no intact replica to copy.
  *             A replica on a dead node stays in the target until another node can take it.
  *             A group without a live quorum keeps its target.
+ *             Nothing moves while a restored shard is awaited (site_recovery.h), since the first
+ *             nodes would fill their disks with replicas that belong on the later ones.
  *             A target always has a data node, and its preferred leader is one.
  * Thread      Any. These functions do no I/O and read no clock, so the simulator runs them too.
  */

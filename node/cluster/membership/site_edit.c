@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "client/common/protocol/site_recovery.h"
 #include "storage/base/types.h"
 
 enum { META = 0, FIRST_SHARD = 1 };
@@ -108,8 +109,8 @@ static enum err check_move(const struct site_map *map, const struct planner_fact
     uint32_t at = (uint32_t)(known - map->nodes);
     uint64_t address = site_edit_address(node);
 
-    if (address == site_edit_address(known) || address == facts->addresses[at] ||
-        (facts->down & site_bit(at)) != 0 ||
+    if (site_recovery_awaits(known) || address == site_edit_address(known) ||
+        address == facts->addresses[at] || (facts->down & site_bit(at)) != 0 ||
         (map->node_count == 1 && is_loopback(known->host) && !is_loopback(node->host)))
         return ERR_OK;
     return err_set(ERR_INVALID,
@@ -158,11 +159,7 @@ static enum err add(struct site_map *map, const struct planner_facts *facts,
 {
     const struct site_node *given = &change->node, *known = site_map_node(map, given->id);
     bool arbiter = (change->flags & SITE_ARBITER) != 0;
-    struct site_node node = {.id = given->id,
-                             .native_port = DEFAULT_NATIVE_PORT,
-                             .http_port = DEFAULT_HTTP_PORT,
-                             .peer_port = DEFAULT_PEER_PORT,
-                             .arbiter = arbiter};
+    struct site_node node = {.id = given->id, .arbiter = arbiter};
     enum err err = known == NULL ? check_new(map, given) : ERR_OK;
 
     if (err == ERR_OK)
@@ -179,15 +176,15 @@ static enum err add(struct site_map *map, const struct planner_facts *facts,
     if (err != ERR_OK)
         return err;
     memcpy(node.host, given->host, sizeof node.host);
-    node.native_port = port_or(given->native_port, node.native_port);
-    node.http_port = port_or(given->http_port, node.http_port);
-    node.peer_port = port_or(given->peer_port, node.peer_port);
+    node.native_port = port_or(given->native_port, port_or(node.native_port, DEFAULT_NATIVE_PORT));
+    node.http_port = port_or(given->http_port, port_or(node.http_port, DEFAULT_HTTP_PORT));
+    node.peer_port = port_or(given->peer_port, port_or(node.peer_port, DEFAULT_PEER_PORT));
     node.leaving = false;
     if ((change->flags & SITE_HAS_ZONE) != 0)
         memcpy(node.zone, given->zone, sizeof node.zone);
     if (node.zone[strspn(node.zone, NAME_CHARACTERS)] != '\0')
         return err_set(ERR_INVALID, "a zone may contain only letters, digits, '.', '-' and '_'");
-    err = check_address(map, &node, known == NULL);
+    err = check_address(map, &node, known == NULL || site_recovery_awaits(known));
     if (err == ERR_OK && known != NULL)
         err = check_move(map, facts, known, &node);
     if (err != ERR_OK)
@@ -466,7 +463,7 @@ bool site_edit_needs_probe(const struct site_map *map, const struct site_change 
         return (change->flags & SITE_HAS_REPLICAS) != 0 &&
                change->settings.replicas != map->settings.replicas;
     if (change->verb == SITE_ADD)
-        return known != NULL &&
+        return known != NULL && !site_recovery_awaits(known) &&
                (changes_key(known, &change->node) || strcmp(known->host, change->node.host) != 0 ||
                 port_or(change->node.peer_port, known->peer_port) != known->peer_port);
     return true;

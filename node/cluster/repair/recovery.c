@@ -89,13 +89,14 @@ static enum err give_up_data(struct node *node, enum restart_report_plan plan)
     return err == ERR_OK ? end_plan(node) : err;
 }
 
-/* A restore does not know the addresses of the new nodes. */
+/* A restore does not know the addresses of the new nodes. Those of a managed site join later. */
 static enum err fill_addresses(const struct node *node, struct site_map *map)
 {
     for (uint32_t at = 0; at < map->node_count; at++) {
         struct site_node *member = &map->nodes[at], known;
 
-        if (member->host[0] != '\0')
+        if (!site_recovery_awaits(member) ||
+            (node->options.tls.managed && member->id != node->server))
             continue;
         if (!members_node(&node->members, member->id, &known))
             return err_set(ERR_INVALID,
@@ -190,6 +191,47 @@ uint64_t recovery_restored_site(const struct node *node)
     bytes_fini(&buffer);
     free(saved);
     return site;
+}
+
+static enum err check_share(const struct node *node, const struct site_recovery *command,
+                            const struct site_recovery_share *share)
+{
+    struct site_recovery_share own = site_recovery_share_of(command, node->cluster, node->server);
+    uint64_t first = site_recovery_keeper(command, META_GROUP);
+    bool has_shards = false;
+
+    if (!command->restored || share->digest != own.digest)
+        return err_set(ERR_INVALID,
+                       "this machine was restored from another site or with other options than "
+                       "node %" PRIu64 ", which has --cluster %s, %" PRIu32 " --nodes and %" PRIu32
+                       " shards; empty its data directory, and restore it as that node was",
+                       first, node->options.cluster.id, command->map.node_count, node->shards);
+    for (uint32_t g = group_of_shard(0); g < node->groups; g++)
+        has_shards |= site_recovery_keeper(command, g) == share->node;
+    /* Nothing moves while a shard is awaited (planner.h), so this is the first node. */
+    if (has_shards && site_recovery_is_ahead(share->metadata, own.metadata))
+        return err_set(ERR_INVALID,
+                       "this machine was restored from a newer backup than node %" PRIu64
+                       ", whose metadata may lack the databases and fields of its rows; restore it "
+                       "from the same backup, or begin again with the newest one on node %" PRIu64,
+                       first, first);
+    return ERR_OK;
+}
+
+enum err recovery_check_share(const struct node *node, const struct site_recovery_share *share)
+{
+    struct site_recovery *command = malloc(sizeof *command);
+    struct bytes bytes = {0};
+    enum err err;
+
+    restart_history_command(node->witness, &bytes);
+    err = command == NULL || bytes.failed ? err_set(ERR_NO_MEMORY, "the order to restore")
+                                          : site_recovery_decode(bytes.data, bytes.size, command);
+    if (err == ERR_OK)
+        err = check_share(node, command, share);
+    bytes_fini(&bytes);
+    free(command);
+    return err;
 }
 
 enum err recovery_open(struct node *node, const struct log_options *log)

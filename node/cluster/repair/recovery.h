@@ -23,10 +23,16 @@
 
 #include "node/worker/node.h"
 
+struct site_recovery_share;
+
 /** Return the site's id if this is the first start after a restore that has left a recovery
  * command, and otherwise 0. The backup's immutable settings may date from before the site had an
  * id. */
 uint64_t recovery_restored_site(const struct node *node);
+/** On the meta leader, check that a joining machine's directory is of the same restore as this
+ * node's. ERR_INVALID says what differs; ERR_CORRUPT. Any thread. */
+MUST_CHECK enum err recovery_check_share(const struct node *node,
+                                         const struct site_recovery_share *share);
 /** Create `node->witness` and `node->recovered_map`, after rejoin_open(). `log` says how the log is
  * opened. Errors of restart_history_open(); ERR_INVALID: the settings do not fit a restored
  * directory. */

@@ -1,5 +1,6 @@
 #include <inttypes.h>
 
+#include "node/cluster/repair/recovery.h"
 #include "node/cluster/replica/replica.h"
 #include "node/site/authority/authority.h"
 #include "node/site/invitations/invitations_internal.h"
@@ -31,6 +32,12 @@ static enum err check_replaced(const struct invitations *invitations, uint64_t i
         return err_set(ERR_NOT_FOUND,
                        "node %" PRIu64 " %s; invite a new node with millrace cluster invite", id,
                        node == NULL ? "is not a member of the site" : "is being removed");
+    if (site_recovery_awaits(node))
+        return err_set(ERR_INVALID,
+                       "node %" PRIu64
+                       " has not joined the restored site yet; run millrace restore "
+                       "--id %" PRIu64 " on any machine, and join it without --replace",
+                       id, id);
     if (admit_node_responds(invitations, id))
         return err_set(ERR_INVALID,
                        "node %" PRIu64 " at %s has responded within the last %d s, so it cannot be "
@@ -58,7 +65,7 @@ enum err admit_node_check(const struct invitations *invitations,
         site_count(sets.all & ~sets.arbiters & ~sets.leaving) < 2)
         return err_set(ERR_LIMIT, "an arbiter needs two data nodes; first add the second one with "
                                   "millrace cluster invite");
-    if (state->site.node_count == SITE_NODES_MAX)
+    if (state->site.node_count == SITE_NODES_MAX && site_recovery_awaited(&state->site) == 0)
         return err_set(ERR_LIMIT, "a site has at most %d nodes", (int)SITE_NODES_MAX);
     return ERR_OK;
 }
@@ -82,6 +89,40 @@ static enum err check_unique(const struct site_map *map, uint64_t id,
                            "copy of it; join with an empty data directory",
                            other->id);
     return ERR_OK;
+}
+
+/* Only the directory that was restored for an awaited node can take its place, and only once. A
+ * machine without one has most likely skipped the restore, and would use up the invitation. */
+static enum err check_restored(const struct invitations *invitations,
+                               const struct invitation *invitation,
+                               const struct site_recovery_share *share)
+{
+    const struct site_map *map = &invitations_state(invitations)->site;
+    uint32_t awaited = site_recovery_awaited(map) & ~site_map_sets(map).leaving;
+    uint64_t next = site_map_first_id(map, awaited);
+    enum err err;
+
+    if (share->node == 0 && (awaited == 0 || invitation->kind == INVITATION_REPLACEMENT))
+        return ERR_OK;
+    if (share->node == 0)
+        return err_set(ERR_INVALID,
+                       "the restored site takes no new node before node %" PRIu64 " has joined; "
+                       "run millrace restore --id %" PRIu64
+                       " on its machine, and join there without --set-aside",
+                       next, next);
+    if (awaited == 0 || invitation->kind == INVITATION_REPLACEMENT)
+        return err_set(ERR_INVALID,
+                       "this machine was restored as node %" PRIu64 ", which %s; add --set-aside "
+                       "to join without the restored shards",
+                       share->node,
+                       awaited == 0 ? "the site does not wait for" : "cannot replace a node");
+    err = recovery_check_share(invitations->node, share);
+    if (err == ERR_OK && (site_map_bit(map, share->node) & awaited) == 0)
+        return err_set(ERR_INVALID,
+                       "this machine was restored as node %" PRIu64 ", but the site waits for node "
+                       "%" PRIu64 "; empty its data directory, and restore it with that --id",
+                       share->node, next);
+    return err;
 }
 
 /* ---- The map --------------------------------------------------------------------------------- */
@@ -111,12 +152,16 @@ enum err admit_node_add(const struct invitations *invitations, const struct invi
     enum err err;
 
     change.node.id = invitation->node != 0 ? invitation->node : next_id(map);
+    if (request->restored.node != 0)
+        change.node.id = request->restored.node;
     if (invitation->kind == INVITATION_ARBITER)
         change.flags |= SITE_ARBITER;
     if (request->node.zone[0] != '\0')
         change.flags |= SITE_HAS_ZONE;
     memcpy(change.node.key, request->key, sizeof change.node.key);
-    err = check_unique(map, change.node.id, request);
+    err = check_restored(invitations, invitation, &request->restored);
+    if (err == ERR_OK)
+        err = check_unique(map, change.node.id, request);
     if (err == ERR_OK)
         err = meta_service_edit_map(invitations->node->meta, &change, map, &outcome);
     if (err != ERR_OK)

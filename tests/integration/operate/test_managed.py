@@ -402,7 +402,7 @@ def test_a_backup_has_no_key_and_is_founded_again_with_or_without_site_key(site)
         contents = path.read_bytes()
         assert not any(clear in contents for clear in (b"open sesame", key_header, key.encode(), bytes.fromhex(key)))
     refused = run(BIN / "millrace", "restore", "--id", 1, "--cluster", "b", backup, site.dir / "refused")
-    assert refused.returncode == 1 and "--nodes 1" in refused.stderr
+    assert refused.returncode == 1 and "with --nodes" in refused.stderr
 
     with restore(site.dir / "without", backup) as without:
         restored = without.found()

@@ -51,6 +51,38 @@ static void choose(bool force)
     bytes_fini(&bytes);
 }
 
+static uint64_t digest_of(const uint64_t *ids, uint64_t arbiter, uint32_t factor, uint64_t cluster)
+{
+    site_recovery_found(&map, ids, 3, arbiter, &command);
+    site_recovery_split(&command, factor);
+    return site_recovery_share_of(&command, cluster, ids[1]).digest;
+}
+
+Test(site_recovery, restores_with_other_options_have_other_digests)
+{
+    static const uint64_t ids[] = {1, 2, 3}, other_ids[] = {1, 2, 4};
+    uint64_t digest = digest_of(ids, 0, 2, 9);
+
+    cr_assert_eq(site_recovery_share_of(&command, 9, 3).digest, digest, "the node does not count");
+    cr_assert_neq(digest_of(other_ids, 0, 2, 9), digest);
+    cr_assert_neq(digest_of(ids, 3, 2, 9), digest);
+    cr_assert_neq(digest_of(ids, 0, 1, 9), digest);
+    cr_assert_neq(digest_of(ids, 0, 2, 8), digest);
+    map.site++;
+    cr_assert_neq(digest_of(ids, 0, 2, 9), digest);
+}
+
+Test(site_recovery, a_restored_shard_is_awaited_until_its_node_has_an_address)
+{
+    site_recovery_found(&map, (const uint64_t[]){1, 2, 3}, 3, 0, &command);
+    command.map.nodes[0].host[0] = 'h';
+    cr_assert_eq(site_recovery_awaited(&command.map), N2 | N3);
+    cr_assert_eq(site_recovery_first_awaited(&command.map), 2);
+    command.map.nodes[1].host[0] = 'h';
+    cr_assert_eq(site_recovery_awaited(&command.map), N3);
+    cr_assert_eq(site_recovery_first_awaited(&command.map), 0, "node 3 has no shard");
+}
+
 static void two_survive(void)
 {
     has(3, 0, 2, 30, false);
