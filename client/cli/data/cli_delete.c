@@ -1,11 +1,9 @@
 /* cli_delete.c - `millrace delete`: delete rows or values. */
-#include <errno.h>
-#include <stdlib.h>
 #include <string.h>
-#include <strings.h>
 
 #include "client/cli/common/cli_select.h"
 #include "client/cli/data/cli_data.h"
+#include "client/cli/data/cli_filter.h"
 #include "client/cli/data/cli_influxql.h"
 #include "client/cli/data/cli_typo.h"
 #include "client/cli/output/cli_centers.h"
@@ -15,7 +13,6 @@
 #include "client/lib/client.h"
 #include "client/lib/client_delete.h"
 #include "storage/base/bytes.h"
-#include "storage/query/row_filter.h"
 #include "storage/text/quoted_text.h"
 
 /* ---- Deletes by field or condition ----------------------------------------------------------- */
@@ -28,131 +25,10 @@
 
 /* A zeroed struct is empty and valid. */
 struct cli_delete_fields {
-    const char *field;       /* Borrowed. If NULL, whole rows are deleted. */
-    struct bytes conditions; /* The --if options in InfluxQL, joined by AND. */
-    struct bytes filter;     /* The same for the preview (row_filter.h). */
-    bool is_local;           /* No uplink or continuous query repeats the delete. */
+    const char *field;        /* Borrowed. If NULL, whole rows are deleted. */
+    struct cli_filter filter; /* The --if options. */
+    bool is_local;            /* No uplink or continuous query repeats the delete. */
 };
-
-#define DIGITS "0123456789"
-
-/* Longer operators come first. */
-static const struct comparison {
-    const char *text;
-    enum row_filter_op step;
-} comparisons[] = {
-    {"!=", ROW_FILTER_NOT_EQUAL}, {"<=", ROW_FILTER_LESS_EQUAL}, {">=", ROW_FILTER_GREATER_EQUAL},
-    {"=", ROW_FILTER_EQUAL},      {"<", ROW_FILTER_LESS},        {">", ROW_FILTER_GREATER},
-};
-
-static void cli_delete_fields_fini(struct cli_delete_fields *fields)
-{
-    bytes_fini(&fields->conditions);
-    bytes_fini(&fields->filter);
-}
-
-/* ---- Conditions ---------------------------------------------------------------------------- */
-
-static struct slice trimmed(const char *text, size_t size)
-{
-    for (; size > 0 && text[0] == ' '; size--)
-        text++;
-    while (size > 0 && text[size - 1] == ' ')
-        size--;
-    return (struct slice){text, size};
-}
-
-/* Only spaces follow `value` in its string. Returns false if it is not a number such as -12 or
- * 0.5. */
-static bool add_number(struct cli_delete_fields *fields, struct slice value)
-{
-    const char *digits = value.data + (value.data[0] == '-'), *end = value.data + value.size;
-    const char *point = digits + strspn(digits, DIGITS);
-    bool has_fraction = *point == '.' && point + 1 < end;
-    enum row_filter_op op = ROW_FILTER_FLOAT;
-    uint64_t bits;
-
-    if (point == digits || (has_fraction ? point + 1 + strspn(point + 1, DIGITS) : point) != end)
-        return false;
-    errno = 0;
-    if (has_fraction) {
-        double number = strtod(value.data, NULL);
-
-        memcpy(&bits, &number, sizeof bits);
-    } else if (digits == value.data) {
-        bits = strtoull(value.data, NULL, 10);
-        op = bits > INT64_MAX ? ROW_FILTER_UINT : ROW_FILTER_INT;
-    } else {
-        bits = (uint64_t)strtoll(value.data, NULL, 10);
-        op = ROW_FILTER_INT;
-    }
-    row_filter_put_bits(&fields->filter, op, bits);
-    bytes_put(&fields->conditions, value.data, value.size);
-    return errno == 0;
-}
-
-/* A string needs quotes, or a mistyped number would be taken for one. */
-static bool add_value(struct cli_delete_fields *fields, struct slice value, bool needs_order)
-{
-    bool is_true = slice_equal(value, slice_from_text("true"));
-
-    if (!needs_order && (is_true || slice_equal(value, slice_from_text("false")))) {
-        row_filter_put_bits(&fields->filter, ROW_FILTER_BOOL, is_true);
-        bytes_put(&fields->conditions, value.data, value.size);
-        return true;
-    }
-    if (needs_order || value.size < 2 || value.data[0] != '\'' ||
-        value.data[value.size - 1] != '\'')
-        return add_number(fields, value);
-    value = (struct slice){value.data + 1, value.size - 2};
-    row_filter_put_text(&fields->filter, ROW_FILTER_TEXT, value);
-    quoted_text_influxql(&fields->conditions, '\'', value);
-    return memchr(value.data, '\'', value.size) == NULL; /* As in s != 'a' AND s != 'b'. */
-}
-
-static bool add_condition(struct cli_delete_fields *fields, const char *condition)
-{
-    const char *sign = condition + strcspn(condition, "!<=>"), *value;
-    const struct comparison *op = comparisons,
-                            *end = comparisons + sizeof comparisons / sizeof *comparisons;
-    struct slice name = trimmed(condition, (size_t)(sign - condition));
-    bool joins = fields->filter.size > 0;
-
-    while (op < end && strncmp(sign, op->text, strlen(op->text)) != 0)
-        op++;
-    if (op == end || name.size == 0)
-        return false;
-    value = sign + strlen(op->text);
-    row_filter_put_text(&fields->filter, ROW_FILTER_FIELD, name);
-    bytes_put_text(&fields->conditions, joins ? " AND " : "");
-    quoted_text_influxql(&fields->conditions, '"', name);
-    bytes_put_text(&fields->conditions, "::field ");
-    bytes_put_text(&fields->conditions, op->text);
-    bytes_put_text(&fields->conditions, " ");
-    if (!add_value(fields, trimmed(value, strlen(value)), *sign == '<' || *sign == '>'))
-        return false;
-    row_filter_put(&fields->filter, op->step);
-    if (joins)
-        row_filter_put(&fields->filter, ROW_FILTER_AND);
-    return true;
-}
-
-/* Add the condition of one --if option. Returns an exit code, and prints what is wrong. */
-static int cli_delete_fields_add(struct cli_delete_fields *fields, const char *condition)
-{
-    struct slice name = trimmed(condition, strcspn(condition, "!<=>"));
-
-    if (name.size == 4 && strncasecmp(name.data, "time", 4) == 0)
-        return cli_usage("delete", "--if %s: time is not a field; use --from and --to", condition);
-    if (!add_condition(fields, condition))
-        return cli_usage("delete",
-                         "--if %s: expected one comparison, such as v>1000, v<=-0.5, ok=false or "
-                         "state!='on'",
-                         condition);
-    if (fields->filter.failed || fields->conditions.failed)
-        return cli_error("delete", CLI_FAILED, "out of memory");
-    return CLI_OK;
-}
 
 /* ---- The statement ------------------------------------------------------------------------- */
 
@@ -166,7 +42,7 @@ static struct bytes statement_of(const struct millrace *m, const struct cli_sele
         bytes_put_text(&text, "FIELD ");
         quoted_text_influxql(&text, '"', slice_from_text(fields->field));
     }
-    cli_impact_put_rows(&text, m, rows, bytes_text(&fields->conditions));
+    cli_impact_put_rows(&text, m, rows, bytes_text(&fields->filter.text));
     return text;
 }
 
@@ -222,8 +98,8 @@ static const char usage[] =
 
 static int check(struct cli_select *rows, const struct cli_delete_fields *fields, bool all)
 {
-    bool narrows =
-        rows->has_from || rows->has_to || rows->conditions.count > 0 || fields->filter.size > 0;
+    bool narrows = rows->has_from || rows->has_to || rows->conditions.count > 0 ||
+                   fields->filter.steps.size > 0;
     int code;
 
     if (!rows->table)
@@ -244,7 +120,7 @@ static int check(struct cli_select *rows, const struct cli_delete_fields *fields
     if (rows->has_from && rows->has_to && rows->from_ns >= rows->to_ns)
         return cli_error("delete", CLI_FAILED, "--from must be before --to");
     if (rows->has_to && !rows->has_from && rows->to[0] == '-' &&
-        strcmp(rows->to + 1 + strspn(rows->to + 1, DIGITS), "m") == 0)
+        strcmp(rows->to + 1 + strspn(rows->to + 1, "0123456789"), "m") == 0)
         return cli_usage("delete",
                          "--to %s would keep only the last minutes: write %sin for that, or "
                          "give months in days",
@@ -268,7 +144,7 @@ static void tell(struct millrace *m, const struct cli_select *rows,
                                    .where_count = rows->conditions.count,
                                    .from_ns = rows->from_ns,
                                    .to_ns = rows->to_ns};
-    struct slice filter = {(const char *)fields->filter.data, fields->filter.size};
+    struct slice filter = {(const char *)fields->filter.steps.data, fields->filter.steps.size};
     char from[CLI_PRINT_CELL_MAX] = "the beginning", to[CLI_PRINT_CELL_MAX] = "the end";
 
     if (rows->has_from)
@@ -279,8 +155,8 @@ static void tell(struct millrace *m, const struct cli_select *rows,
             rows->connect.database ? rows->connect.database : "default");
     if (fields->field != NULL)
         fprintf(stderr, ", field \"%s\"", fields->field);
-    if (fields->conditions.size > 0)
-        fprintf(stderr, ", %.*s", (int)fields->conditions.size, fields->conditions.data);
+    if (fields->filter.text.size > 0)
+        fprintf(stderr, ", %.*s", (int)fields->filter.text.size, fields->filter.text.data);
     for (size_t i = 0; i < query.where_count; i++)
         fprintf(stderr, ", %s%s%s", rows->where[i].tag, rows->where[i].op, rows->where[i].value);
     fprintf(stderr, ", from %s to %s\n", from, to);
@@ -311,7 +187,7 @@ static int run(const struct cli_select *rows, const struct cli_delete_fields *fi
     code = cli_impact_confirm("delete", cli_impact_tell("delete", m, &statement, yes), yes);
     /* Rows may expire while the user reads the report, so the centers' commands come last. A
      * statement's own warnings have those that have changed by the time it ends. */
-    if (code == CLI_OK && (fields->field != NULL || fields->filter.size > 0)) {
+    if (code == CLI_OK && (fields->field != NULL || fields->filter.steps.size > 0)) {
         tell_centers(m, rows, fields);
         code = cli_delete_fields_run(m, rows, fields);
     } else if (code == CLI_OK) {
@@ -328,7 +204,7 @@ static int run(const struct cli_select *rows, const struct cli_delete_fields *fi
 
 static int parse_condition(const struct cli_option *option, char *value)
 {
-    return cli_delete_fields_add(option->ctx, value);
+    return cli_filter_add(option->ctx, "delete", value);
 }
 
 int cli_delete(int argc, char **argv)
@@ -339,7 +215,7 @@ int cli_delete(int argc, char **argv)
     const struct cli_option options[] = {
         CLI_SELECT_OPTIONS(&rows),
         {"field", .text = &fields.field},
-        {"if", .parse = parse_condition, .repeats = true, .ctx = &fields},
+        {"if", .parse = parse_condition, .repeats = true, .ctx = &fields.filter},
         {"local", .flag = &fields.is_local},
         {"all", .flag = &all},
         {"yes", .flag = &yes},
@@ -355,6 +231,6 @@ int cli_delete(int argc, char **argv)
         code = check(&rows, &fields, all);
     if (code == CLI_OK)
         code = run(&rows, &fields, yes);
-    cli_delete_fields_fini(&fields);
+    cli_filter_fini(&fields.filter);
     return code;
 }
