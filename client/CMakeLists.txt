@@ -121,7 +121,8 @@ target_link_libraries(uplink_core
 # ---- The command line program -------------------------------------------------------------------
 
 # Its parts are a library for their tests.
-add_folders(millrace_cli_core cli/read cli/common cli/output cli/data cli/admin cli/site cli/sql)
+add_folders(millrace_cli_core cli/read cli/common cli/output cli/data cli/rewrite cli/admin cli/site
+    cli/sql)
 target_link_libraries(millrace_cli_core
     PUBLIC millrace_core payload uplink_core monitoring_document PkgConfig::ZLIB)
 

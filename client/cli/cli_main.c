@@ -10,6 +10,7 @@
 #include "client/cli/data/cli_data.h"
 #include "client/cli/offline/cli_offline.h"
 #include "client/cli/read/cell.h"
+#include "client/cli/rewrite/cli_rewrite.h"
 #include "client/cli/setup/cli_machine.h"
 #include "client/cli/setup/cli_setup_commands.h"
 #include "client/cli/site/cli_site_commands.h"
@@ -35,6 +36,7 @@ static const struct {
     {"export", cli_reader_export, "export a database as line protocol, CSV or JSON"},
     {"db", cli_db, "create, alter, drop and list databases, and set their retention"},
     {"delete", cli_delete, "delete rows from a table"},
+    {"rewrite", cli_rewrite, "change the tags, names or units of stored rows"},
     {.summary = "Operate a site"},
     {"status", cli_status, "show the nodes, shards and problems of a site"},
     {"acknowledge", cli_acknowledge, "mark a loss or another problem as known"},

@@ -48,6 +48,7 @@ SUBJECTS = {
     "client/cli/offline": "operate/backup* operate/damage operate/restored_* operate/split operate/tools",
     "client/cli/output": "query/command write/export",
     "client/cli/read": "write/import",
+    "client/cli/rewrite": "operate/rewrite*",
     "client/cli/setup": "start/one_address start/orchestrated start/setup* operate/addresses operate/restored_nodes",
     "client/cli/site": "operate/config operate/monitor operate/safe_changes operate/stored_settings query/webhooks",
     "client/cli/sql": "query/sql_command query/sql_refresh",

@@ -43,7 +43,8 @@ static enum command_kind kind_of_config(unsigned op)
 {
     if (op == CONFIG_CHANGE || op == CONFIG_DISMISS || op == CONFIG_ACKNOWLEDGE)
         return COMMAND_ONCE;
-    return op == CONFIG_BACKUP || op == CONFIG_CENTER || op == CONFIG_SAVE_FILES
+    return op == CONFIG_BACKUP || op == CONFIG_CENTER || op == CONFIG_SAVE_FILES ||
+                   op == CONFIG_REWRITE
                ? COMMAND_IDEMPOTENT
                : COMMAND_NONE;
 }

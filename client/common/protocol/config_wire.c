@@ -7,7 +7,7 @@
 static bool has_report(unsigned op)
 {
     return op == CONFIG_FLOWS || op == CONFIG_BACKUP || op == CONFIG_CENTER ||
-           op == CONFIG_SAVE_FILES;
+           op == CONFIG_SAVE_FILES || op == CONFIG_REWRITE;
 }
 
 void config_wire_put_request(const struct config_request *request, struct bytes *out)
@@ -59,7 +59,7 @@ enum err config_wire_get_request(struct slice bytes, struct config_request *ret)
     request.flags = reader_u8(&reader);
     request.prefix = reader_slice(&reader, DOCUMENT_NAME_MAX);
     request.count = reader_u32(&reader);
-    if (request.op < CONFIG_READ || request.op > CONFIG_GET_FILES || request.op == CONFIG_RETIRED ||
+    if (request.op < CONFIG_READ || request.op > CONFIG_REWRITE || request.op == CONFIG_RETIRED ||
         request.flags > CONFIG_FLAGS || request.count > DOCUMENTS_COUNT_MAX)
         return malformed();
     request.edits = calloc(request.count + 1, sizeof *request.edits);

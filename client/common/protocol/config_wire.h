@@ -14,6 +14,7 @@
  *    CONFIG_CENTER   a name and a directory --> nothing, once the site has saved it for that uplink
  *    CONFIG_SAVE_FILES  a gateway's files --> a u8: 1 if it lacks the files that the site has
  *    CONFIG_GET_FILES   --> for a gateway, the files that its client has saved last
+ *    CONFIG_REWRITE  edits    --> an outcome; without edits, a listing of records or of rule files
  *
  * RETRIES  An edit names the version of the document that it replaces. If the document has another
  *          version, the whole change is a conflict, so neither a concurrent editor nor a delayed
@@ -33,6 +34,9 @@
 #define CONFIG_CENTERS DOCUMENT_SITE "center-"
 /* The files of the gateway with the client NAME are in the document site/files-NAME. */
 #define CONFIG_FILES DOCUMENT_SITE "files-"
+/* `millrace rewrite` keeps the progress of an unfinished rewrite, and the list of earlier ones. */
+#define CONFIG_REWRITE_PROGRESS DOCUMENT_SITE "rewrite"
+#define CONFIG_REWRITE_HISTORY  DOCUMENT_SITE "rewrites"
 
 /* The numbers of all enums here are sent. */
 enum config_op {
@@ -50,6 +54,7 @@ enum config_op {
     CONFIG_CENTER = 12,
     CONFIG_SAVE_FILES = 13,
     CONFIG_GET_FILES = 14,
+    CONFIG_REWRITE = 15,
 };
 
 enum { CONFIG_GATEWAY_SEEN_MS = 5000 }; /* A gateway counts as running for this long. */
@@ -75,7 +80,7 @@ struct config_request {
     struct slice prefix;       /* For CONFIG_READ; or a webhook's name, or a problem's ID. */
     struct config_edit *edits; /* For CONFIG_CHANGE. Their names differ. */
     uint32_t count;
-    struct slice report; /* What a gateway or a scheduled backup sends. */
+    struct slice report; /* What a gateway or a backup sends, or a rewrite's audit text. */
 };
 
 enum config_result { CONFIG_UNCHANGED, CONFIG_CHANGED, CONFIG_CONFLICT };

@@ -12,6 +12,7 @@
 #include "node/site/config/config_gateways.h"
 #include "node/site/config/config_kind.h"
 #include "node/site/config/config_problems.h"
+#include "node/site/config/config_rewrites.h"
 #include "node/site/config/config_uplinks.h"
 
 struct config_service {
@@ -71,14 +72,14 @@ static enum err put_listing(const struct documents *all, const struct service_ca
 }
 
 /* A reader that lists everything gets what it may read. The requests of gateways are checked
- * where they are served. */
+ * where they are served. A rewrite needs what a delete needs, which the client's node checks. */
 static enum err check_permission(const struct config_service *service,
                                  const struct service_call *call,
                                  const struct config_request *config)
 {
     if (call->is_privileged || config->op == CONFIG_UPLINKS || config->op == CONFIG_CENTER ||
         config->op == CONFIG_SAVE_FILES || config->op == CONFIG_GET_FILES ||
-        config->op == CONFIG_FLOWS ||
+        config->op == CONFIG_FLOWS || config->op == CONFIG_REWRITE ||
         (config->op == CONFIG_READ && config->flags == 0 &&
          (config->prefix.size == 0 || may_read(call, config->prefix))))
         return ERR_OK;
@@ -138,6 +139,8 @@ static enum err serve(struct meta_service *service, const struct service_call *c
         err = config_files_serve(node, call->client, &config, request);
     } else if (err == ERR_OK && config.op == CONFIG_ACKNOWLEDGE) {
         err = config_problems_acknowledge(node, &config, request);
+    } else if (err == ERR_OK && config.op == CONFIG_REWRITE) {
+        err = config_rewrites_serve(node->meta, call->client, &config, request);
     } else if (err == ERR_OK && config.op == CONFIG_BACKUP) {
         err = config_backups_serve(own->worker, call, config.report, request);
     } else if (err == ERR_OK) {

@@ -45,7 +45,7 @@ Test(config_wire, each_field_of_a_request_is_checked)
     struct config_edit edits[] = {edit_of("rules/a", "x"), edit_of("rules/a", "")};
     struct config_request request = {CONFIG_CHANGE, .edits = edits, .count = 2};
 
-    cr_assert_eq(round_trip((struct config_request){.op = CONFIG_GET_FILES + 1}), ERR_INVALID);
+    cr_assert_eq(round_trip((struct config_request){.op = CONFIG_REWRITE + 1}), ERR_INVALID);
     cr_assert_eq(round_trip((struct config_request){CONFIG_READ, .flags = CONFIG_FLAGS + 1}),
                  ERR_INVALID);
     cr_assert_eq(round_trip(request), ERR_INVALID);

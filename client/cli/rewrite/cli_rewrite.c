@@ -1,0 +1,495 @@
+#include "client/cli/rewrite/cli_rewrite.h"
+
+#include "client/cli/common/cli_progress.h"
+#include "client/cli/common/cli_time.h"
+#include "client/cli/data/cli_filter.h"
+#include "client/cli/data/cli_typo.h"
+#include "client/cli/output/cli_loss.h"
+#include "client/cli/output/cli_print.h"
+#include "client/cli/rewrite/rewrite_in_place.h"
+#include "client/cli/rewrite/rewrite_move.h"
+#include "client/cli/rewrite/rewrite_plan.h"
+#include "client/lib/client.h"
+#include "client/lib/client_policy.h"
+#include "storage/base/clk.h"
+#include "storage/base/integers.h"
+#include "storage/text/plural.h"
+#include "storage/text/shell_word.h"
+
+static const char rewrite_usage[] =
+    "millrace rewrite --table NAME [options] change the tags, names or units of stored rows\n"
+    "\n" CLI_CONNECT_HELP "  --table NAME            table to rewrite (required)\n"
+    "  --where TAG=VALUE[,...] only series that match all conditions; TAG!=VALUE excludes a value\n"
+    "  --if CONDITION          only rows whose field matches: v>1000, ok=false, state!='on'\n"
+    "  --field NAME            only this field's values\n"
+    "  --from TIME             start of the time range, inclusive (default: unbounded)\n"
+    "  --to TIME               end of the time range, exclusive (default: unbounded)\n"
+    "  --zone NAME             default time zone: Europe/Berlin, +01:00, local (default: UTC)\n"
+    "\n"
+    "  --set-tag TAG=VALUE     give the rows this tag (repeatable, as are the next three)\n"
+    "  --drop-tag TAG          remove this tag\n"
+    "  --rename-field OLD=NEW  move the values to another field\n"
+    "  --scale FIELD=FACTOR[,OFFSET]    multiply the values by FACTOR, then add OFFSET\n"
+    "  --rename-table NAME     move the rows to another table\n"
+    "\n"
+    "  --dry-run               check the rows and show what would change, but change nothing\n"
+    "  --yes                   do not ask for confirmation; leave rows that are about to expire\n"
+    "  --again                 run even if this rewrite was done before, or its copies exist\n"
+    "  --allow-duplicates      run even if an uplink would leave the old rows at its center\n"
+    "  --abandon               alone: give up the site's unfinished rewrite, where it has stopped\n"
+    "\n"
+    "The command first checks all rows, and refuses if a value would replace another or would not\n"
+    "fit its field. It reports the effects on other policies, rollups, alarms and uplinks, and\n"
+    "asks for confirmation on a terminal. It then copies, compares, and deletes the old rows.\n"
+    "If it is interrupted, repeat it, on any machine. No value is converted twice.\n"
+    "\n"
+    "TIME  now, -15m, 2026-01-31, 2026-01-31T12:00:00Z, 1700000000s, 1700000000000ms, ...\n"
+    "\n"
+    "Examples\n"
+    "  millrace rewrite --table meter --where id=7 --from 2026-03-01 --set-tag id=9\n"
+    "  millrace rewrite --table meter --scale energy=0.001 --rename-field energy=kwh\n"
+    "  millrace rewrite --table oven --scale temp=1.8,32 --to 2026-03-08 --dry-run\n"
+    "  millrace rewrite --table temperatur --rename-table temperature\n"
+    "\n" CLI_EXIT_HELP;
+
+struct rewrite_command {
+    struct rewrite_request request;
+    struct cli_filter filter;
+    bool is_dry, yes, again, allows_duplicates, abandons;
+    struct rewrite_job job;
+    struct rewrite_readers readers;
+    struct bytes text; /* For command_of(). */
+};
+
+struct rewrite_time {
+    char text[CLI_PRINT_CELL_MAX];
+};
+
+static struct rewrite_time time_text(int64_t time_ns)
+{
+    struct rewrite_time time;
+
+    cli_print_time(time_ns, time.text);
+    return time;
+}
+
+/* The command line of a rewrite. It is valid until the next call. */
+static const char *command_of(struct rewrite_command *command, const struct rewrite_entry *entry)
+{
+    const struct rewrite_job *job = &command->job;
+    struct slice database = entry->storage;
+
+    for (size_t i = 0; i < job->database_count; i++)
+        if (slice_is(entry->storage, client_policy_storage(&job->databases[i])))
+            database = slice_from_text(job->databases[i].name);
+    bytes_clear(&command->text);
+    bytes_put_text(&command->text, "millrace rewrite --db");
+    shell_word_put(&command->text, database);
+    bytes_put_text(&command->text, " --table");
+    shell_word_put(&command->text, entry->table);
+    bytes_put(&command->text, entry->options.data, entry->options.size);
+    bytes_put_u8(&command->text, 0);
+    return command->text.failed ? "millrace rewrite" : (const char *)command->text.data;
+}
+
+static int report_error(struct rewrite_command *command, enum err err, const char *advice)
+{
+    int code = cli_failed("rewrite", command->job.m, client_fail(command->job.m, err));
+
+    return cli_error("rewrite", code, "%s", advice);
+}
+
+static int report_unchanged(struct rewrite_command *command, enum err err)
+{
+    return report_error(command, err, "nothing was changed");
+}
+
+/* ---- Running ------------------------------------------------------------------------------- */
+
+/* Say what has arrived since the rewrite began, and is therefore as its device has written it. */
+static enum err tell_arrivals(struct rewrite_job *job)
+{
+    const struct rewrite_request *request = job->request;
+    struct changes_range range = rewrite_job_range(job, 0);
+    bool is_in_place = rewrite_request_is_in_place(request);
+    uint64_t count = 0;
+    enum err err;
+
+    if (is_in_place && request->filter.size > 0)
+        return ERR_OK; /* The converted values may no longer match. */
+    err = is_in_place ? rewrite_job_count(
+                            job, rewrite_job_count_query(job, range.from_ns, range.to_ns), &count)
+                      : rewrite_move_count(job, &count);
+    if (is_in_place && count > job->values)
+        cli_error("rewrite", 0,
+                  "a device still writes these fields: %s arrived since the rewrite began, and "
+                  "stayed as written. If it has the old unit, correct it, and then rewrite its "
+                  "rows with --from %s",
+                  plural(count - job->values, "value").text,
+                  time_text(job->progress.newest_ns + 1).text);
+    else if (!is_in_place && count > 0)
+        cli_error("rewrite", 0,
+                  "a device still writes under the old name: %s arrived since the last pass. "
+                  "Correct the device, and then repeat the command with --again",
+                  plural(count, "value").text);
+    else if (!is_in_place && job->late_values > 0)
+        cli_error("rewrite", 0,
+                  "a device still writes under the old name: %s arrived during the rewrite, and "
+                  "moved too. Correct the device, and then repeat the command with --again",
+                  plural(job->late_values, "value").text);
+    return err;
+}
+
+/* The save makes sure that this process may remove the marks. A move that has left rows is
+ * forgotten, so that its repeat checks them again. */
+static enum err end_rewrite(struct rewrite_job *job)
+{
+    struct rewrite_entry entry = job->progress.entry;
+    bool is_in_place = rewrite_request_is_in_place(job->request);
+    enum err err = rewrite_job_save(job, NULL);
+
+    if (is_in_place && job->progress.newest_ns < entry.to_ns)
+        entry.to_ns = job->progress.newest_ns + 1;
+    if (err == ERR_OK)
+        err = rewrite_job_remove_marks(job->m, entry.storage);
+    if (err == ERR_OK)
+        err = rewrite_record_end(job->m, &job->records, &entry, is_in_place || job->refused == 0,
+                                 job->refused == 0 ? "finish" : "stop");
+    return err;
+}
+
+static enum err change_rows(struct rewrite_job *job, const char *event)
+{
+    bool is_in_place = rewrite_request_is_in_place(job->request);
+    enum err err = rewrite_job_save(job, event);
+
+    /* What arrives from here on is told apart in all shards. */
+    for (uint32_t shard = job->progress.shard; shard < job->shards && err == ERR_OK; shard++)
+        err = rewrite_job_enter(job, shard);
+    cli_progress_start("rewrite", is_in_place ? "values converted" : "values moved", 0);
+    if (err == ERR_OK)
+        err = is_in_place ? rewrite_in_place(job) : rewrite_move(job);
+    cli_progress_stop();
+    return err == ERR_OK && !job->is_unsettled ? end_rewrite(job) : err;
+}
+
+static int run_rewrite(struct rewrite_command *command, const char *event)
+{
+    struct rewrite_job *job = &command->job;
+    enum err err = change_rows(job, event);
+
+    if (err != ERR_OK)
+        return report_error(command, err,
+                            "the rewrite is unfinished: repeat the command to finish it");
+    if (job->is_unsettled)
+        return cli_error("rewrite", CLI_FAILED,
+                         "some rows are overwritten faster than they can be moved, so they exist "
+                         "under both names: stop their writer, and repeat the command");
+    printf("%s %s\n", rewrite_request_is_in_place(job->request) ? "converted" : "moved",
+           plural(job->values, "value").text);
+    (void)fflush(stdout);
+    if (job->refused == 0 && tell_arrivals(job) != ERR_OK)
+        cli_error("rewrite", 0, "cannot check whether a device still writes: %s", err_detail());
+    rewrite_readers_tell_centers(&command->readers, job);
+    if (job->refused > 0)
+        return cli_error("rewrite", CLI_FAILED,
+                         "rows have changed since the check, so %s left. The first: %.*s",
+                         plural_either(job->refused, "value was", "values were").text,
+                         (int)job->why.size, bytes_text(&job->why).data);
+    return CLI_OK;
+}
+
+/* ---- A new rewrite ------------------------------------------------------------------------- */
+
+static void tell_plan(const struct rewrite_job *job, const struct rewrite_plan *plan)
+{
+    cli_error("rewrite", 0, "table \"%s\" of \"%s\": %s of %s will be %s, from %s to %s",
+              job->request->rows.table, job->policy.text, plural(plan->values, "value").text,
+              plural(plan->rows, "row").text,
+              rewrite_request_is_in_place(job->request) ? "converted in place" : "moved",
+              time_text(plan->oldest_ns).text, time_text(plan->newest_ns).text);
+    if (plan->present > 0)
+        cli_error("rewrite", 0, "%s stored under the new name already, with equal values",
+                  plural_either(plan->present, "of them is", "of them are").text);
+}
+
+static int report_no_rows(struct rewrite_command *command, const struct rewrite_plan *plan)
+{
+    const struct rewrite_job *job = &command->job;
+    const struct cli_select *rows = &command->request.rows;
+
+    if (plan->expiring == 0)
+        cli_typo_note("rewrite", job->m,
+                      &(struct millrace_query){.table = rows->table,
+                                               .fields = job->fields,
+                                               .field_count = job->field_count,
+                                               .where = rows->where,
+                                               .where_count = rows->conditions.count},
+                      NULL, false);
+    rewrite_readers_tell_centers(&command->readers, job);
+    if (command->again && plan->expiring == 0)
+        return cli_error("rewrite", CLI_OK, "no further rows have arrived; nothing was changed");
+    return cli_error("rewrite", CLI_FAILED, "the selection has no rows to change");
+}
+
+static int confirm_plan(struct rewrite_command *command, const struct rewrite_plan *plan)
+{
+    if (plan->present > 0 && !command->again)
+        return cli_error("rewrite", CLI_FAILED,
+                         "nothing was changed, because those would replace each other. If they are "
+                         "copies of the same readings, add --again to keep each once");
+    if (!rewrite_request_is_in_place(&command->request) && !command->allows_duplicates &&
+        cli_centers_ignoring(&command->readers.centers))
+        return cli_error("rewrite", CLI_FAILED,
+                         "nothing was changed, because a center would count these rows twice. Set "
+                         "deletes: forward-except-pruning for the uplink, or add "
+                         "--allow-duplicates and remove the old rows there yourself");
+    if (command->is_dry) {
+        rewrite_readers_tell_centers(&command->readers, &command->job);
+        return cli_error("rewrite", CLI_OK, "this was a dry run; nothing was changed");
+    }
+    if (plan->expiring > 0 && !command->yes && !cli_loss_has_person())
+        return cli_error("rewrite", CLI_FAILED,
+                         "nothing was changed: add --yes to leave those values as they are");
+    return cli_loss_confirm("rewrite", command->yes);
+}
+
+static int begin_rewrite(struct rewrite_command *command)
+{
+    struct rewrite_job *job = &command->job;
+    struct rewrite_plan plan;
+    enum err err = rewrite_plan_make(job, &command->readers, &plan);
+    int code;
+
+    if (err != ERR_OK)
+        return report_unchanged(command, err);
+    if (job->why.size > 0 || job->why.failed)
+        return cli_error("rewrite", CLI_FAILED, "nothing was changed: %.*s", (int)job->why.size,
+                         bytes_text(&job->why).data);
+    if (plan.values > 0)
+        tell_plan(job, &plan);
+    if (plan.expiring > 0)
+        cli_error("rewrite", 0, "retention is about to remove the rows before %s, so %s left out",
+                  time_text(job->progress.entry.from_ns).text,
+                  plural_either(plan.expiring, "value is", "values are").text);
+    if (plan.values == 0)
+        return report_no_rows(command, &plan);
+    err = rewrite_readers_tell(&command->readers, job, plan.oldest_ns);
+    if (err != ERR_OK)
+        return report_unchanged(command, err);
+    code = confirm_plan(command, &plan);
+    return code != CLI_OK || command->is_dry ? code : run_rewrite(command, "begin");
+}
+
+/* Find the latest entry of the history that is the same command, or else that overlaps it. */
+static bool find_earlier(const struct rewrite_job *job, struct rewrite_entry *ret_entry)
+{
+    struct reader history = job->records.history;
+    struct rewrite_entry entry;
+    bool has_same = false, has_any = false;
+
+    while (rewrite_record_next(&history, &entry)) {
+        bool is_same = rewrite_record_is_same(&entry, &job->progress.entry);
+
+        if (is_same || (!has_same && rewrite_record_overlaps(&entry, &job->progress.entry))) {
+            *ret_entry = entry;
+            has_any = true;
+        }
+        has_same |= is_same;
+    }
+    return has_any;
+}
+
+static int report_earlier(struct rewrite_command *command, const struct rewrite_entry *earlier)
+{
+    struct rewrite_job *job = &command->job;
+    struct rewrite_time began = time_text(floor_divide(earlier->time_ns, NS_PER_S) * NS_PER_S);
+    uint64_t count = 0;
+
+    if (earlier->is_abandoned || !rewrite_record_is_same(earlier, &job->progress.entry))
+        return cli_error("rewrite", CLI_FAILED,
+                         "nothing was changed, because values could be converted twice. At %s, "
+                         "this %s scaled them, up to %s: %s. Select other rows, or add --again",
+                         began.text, earlier->is_abandoned ? "abandoned rewrite" : "rewrite",
+                         time_text(earlier->to_ns).text, command_of(command, earlier));
+    printf("this rewrite began at %s and has finished; nothing was changed\n", began.text);
+    (void)fflush(stdout);
+    job->progress.entry = *earlier;
+    if (rewrite_request_is_in_place(job->request))
+        cli_error("rewrite", 0, "--again would convert the values a second time");
+    else if (rewrite_move_count(job, &count) == ERR_OK && count > 0)
+        cli_error("rewrite", 0,
+                  "a device has written %s under the old name since; add --again to move those",
+                  plural(count, "value").text);
+    rewrite_readers_tell_centers(&command->readers, job);
+    return CLI_OK;
+}
+
+/* ---- An unfinished rewrite ----------------------------------------------------------------- */
+
+/* Whether the place of a rewrite in place still means the same rows. A drop removes the marks. */
+static enum err check_place(struct rewrite_job *job, uint64_t site, bool *ret_is_valid)
+{
+    const struct rewrite_progress *progress = &job->progress;
+
+    *ret_is_valid = progress->site == site;
+    return *ret_is_valid && progress->values > 0 && progress->shard < job->shards
+               ? rewrite_job_has_mark(job, progress->shard, ret_is_valid)
+               : ERR_OK;
+}
+
+static int resume_rewrite(struct rewrite_command *command)
+{
+    struct rewrite_job *job = &command->job;
+    const struct rewrite_entry *entry = &job->progress.entry;
+    uint64_t owner = job->progress.owner, site = job->progress.site;
+    bool is_valid = true;
+    enum err err;
+
+    job->progress = job->records.progress;
+    job->progress.owner = owner;
+    err = rewrite_plan_floor(job);
+    if (err == ERR_OK && rewrite_request_is_in_place(job->request))
+        err = check_place(job, site, &is_valid);
+    if (err != ERR_OK)
+        return report_unchanged(command, err);
+    if (!is_valid)
+        return cli_error("rewrite", CLI_FAILED,
+                         "since this rewrite began, the site was restored or the database dropped, "
+                         "so it is unknown which values are converted. Restore the table from an "
+                         "earlier backup, and run millrace rewrite --abandon");
+    if (command->is_dry)
+        return cli_error("rewrite", CLI_OK, "this rewrite is unfinished, and would be resumed");
+    cli_error("rewrite", 0, "resuming the rewrite that began at %s",
+              time_text(floor_divide(entry->time_ns, NS_PER_S) * NS_PER_S).text);
+    if (job->floor_ns > entry->from_ns &&
+        (command->readers.has_rollups || command->readers.has_uplinks))
+        cli_error("rewrite", 0,
+                  "retention has meanwhile reached the rows from %s to %s, so rollups and centers "
+                  "may have some of them unchanged: check those",
+                  time_text(entry->from_ns).text, time_text(job->floor_ns).text);
+    return run_rewrite(command, "resume");
+}
+
+/* The history gets a rewrite in place, since some of its values are converted. */
+static int abandon_rewrite(struct rewrite_command *command)
+{
+    struct rewrite_job *job = &command->job;
+    struct rewrite_progress *progress = &job->records.progress;
+    enum err err = rewrite_record_load(job->m, &job->records);
+    int code;
+
+    if (err != ERR_OK)
+        return report_unchanged(command, err);
+    if (!job->records.has_progress)
+        return cli_error("rewrite", CLI_OK, "the site has no unfinished rewrite");
+    cli_error("rewrite", 0, "abandoning this leaves %s: %s",
+              progress->entry.scales.size > 0 ? "some values converted, with no record of which"
+                                              : "some rows under either name, or both",
+              command_of(command, &progress->entry));
+    if ((code = cli_loss_confirm("rewrite", command->yes)) != CLI_OK)
+        return code;
+    progress->entry.is_abandoned = true;
+    progress->owner++;
+    err = rewrite_record_save(job->m, &job->records, progress, NULL);
+    if (err == ERR_OK)
+        err = rewrite_job_remove_marks(job->m, progress->entry.storage);
+    if (err == ERR_OK)
+        err = rewrite_record_end(job->m, &job->records, &progress->entry,
+                                 progress->entry.scales.size > 0, "abandon");
+    return err == ERR_OK ? CLI_OK : report_error(command, err, "repeat the command");
+}
+
+/* ---- The command --------------------------------------------------------------------------- */
+
+static int choose_step(struct rewrite_command *command)
+{
+    struct rewrite_job *job = &command->job;
+    const struct rewrite_entry *unfinished = &job->records.progress.entry;
+    struct rewrite_entry earlier;
+    enum err err = rewrite_job_open(job);
+    bool is_new;
+
+    if (err != ERR_OK)
+        return report_unchanged(command, err);
+    if (job->records.has_progress &&
+        (unfinished->is_abandoned || !rewrite_record_is_same(unfinished, &job->progress.entry)))
+        return cli_error(
+            "rewrite", CLI_FAILED,
+            "nothing was changed, because another rewrite is running or was "
+            "interrupted. Repeat it, or give it up with millrace rewrite --abandon: %s",
+            command_of(command, unfinished));
+    is_new = !job->records.has_progress && (command->again || !find_earlier(job, &earlier));
+    err = rewrite_readers_fetch(&command->readers, job);
+    /* Once its rows have moved, the site may take the selection for a mistake. */
+    if (err != ERR_OK && (is_new || err != ERR_INVALID))
+        return report_unchanged(command, err);
+    if (job->records.has_progress)
+        return resume_rewrite(command);
+    return is_new ? begin_rewrite(command) : report_earlier(command, &earlier);
+}
+
+static int parse_filter(const struct cli_option *option, char *value)
+{
+    struct rewrite_command *command = option->ctx;
+    struct rewrite_request *request = &command->request;
+
+    if (request->filter_count == REWRITE_FILTERS_MAX)
+        return cli_usage("rewrite", "--if may be given up to %d times", REWRITE_FILTERS_MAX);
+    request->filters[request->filter_count++] = value;
+    return cli_filter_add(&command->filter, "rewrite", value);
+}
+
+static int parse_rewrite(struct rewrite_command *command, int argc, char **argv)
+{
+    struct rewrite_request *request = &command->request;
+    const struct cli_option options[] = {
+        CLI_SELECT_OPTIONS(&request->rows),
+        {"field", .text = &request->field},
+        {"if", .parse = parse_filter, .repeats = true, .ctx = command},
+        {"set-tag", .parse = rewrite_request_set_tag, .repeats = true, .ctx = request},
+        {"drop-tag", .parse = rewrite_request_drop_tag, .repeats = true, .ctx = request},
+        {"rename-field", .parse = rewrite_request_rename_field, .repeats = true, .ctx = request},
+        {"scale", .parse = rewrite_request_scale, .repeats = true, .ctx = request},
+        {"rename-table", .text = &request->new_table},
+        {"dry-run", .flag = &command->is_dry},
+        {"yes", .flag = &command->yes},
+        {"again", .flag = &command->again},
+        {"allow-duplicates", .flag = &command->allows_duplicates},
+        {"abandon", .flag = &command->abandons},
+        {0},
+    };
+    int code;
+
+    cli_select_init(&request->rows, "rewrite");
+    code = cli_option_parse("rewrite", rewrite_usage, options, &argc, &argv);
+    if (code == CLI_OK && argc > 0)
+        code = cli_usage("rewrite", "unexpected argument \"%s\"", argv[0]);
+    if (code != CLI_OK)
+        return code;
+    request->filter = bytes_text(&command->filter.steps);
+    if (command->abandons)
+        return cli_option_forbid("rewrite",
+                                 "db table where zone from to field if set-tag drop-tag "
+                                 "rename-field scale rename-table dry-run again allow-duplicates ",
+                                 "--abandon applies to the site's one unfinished rewrite");
+    return rewrite_request_check(request);
+}
+
+int cli_rewrite(int argc, char **argv)
+{
+    static struct rewrite_command command;
+    int code = parse_rewrite(&command, argc, argv);
+
+    command.job.request = &command.request;
+    if (code == CLI_OK)
+        code = cli_open_admin("rewrite", &command.request.rows.connect, &command.job.m);
+    if (code == CLI_OK)
+        code = command.abandons ? abandon_rewrite(&command) : choose_step(&command);
+    rewrite_readers_fini(&command.readers);
+    rewrite_job_close(&command.job);
+    (void)millrace_close(command.job.m);
+    cli_filter_fini(&command.filter);
+    bytes_fini(&command.text);
+    return code;
+}

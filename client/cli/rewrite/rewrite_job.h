@@ -1,0 +1,92 @@
+/*
+ * rewrite_job.h - one run of `millrace rewrite`: its connections, its record and its marks.
+ *
+ * The rewrite has a mark in each shard (storage/block/mark.h), whose `upto` is the log index at
+ * which the present pass over that shard began, and whose `since` is that of the pass before. Seals
+ * and compactions keep the rows on both sides of these indexes apart, so reading up to one of them
+ * returns the values of that moment.
+ *
+ * INVARIANTS  That separation is not guaranteed, so no value may be lost or converted twice if a
+ *             read returns later values too.
+ * Memory      The writer is replaced before it knows more than a fixed number of series.
+ * Thread      The main thread. All calls block.
+ */
+#ifndef CLIENT_CLI_REWRITE_REWRITE_JOB_H
+#define CLIENT_CLI_REWRITE_REWRITE_JOB_H
+
+#include "client/cli/rewrite/rewrite_record.h"
+#include "client/cli/rewrite/rewrite_request.h"
+#include "client/common/protocol/policy.h"
+#include "client/lib/changes/changes_reader.h"
+#include "client/lib/mark_call.h"
+#include "storage/base/fault.h"
+
+#define REWRITE_MARK_NAME "millrace rewrite"
+
+/** A point between two changes to the site, at which a test can kill or stop the process. */
+#define REWRITE_STEP() ((void)FAULT("rewrite.step"))
+
+/** Set `m` and `request`, and zero the rest. */
+struct rewrite_job {
+    struct millrace *m;                    /* Borrowed. It reads, deletes and saves. */
+    const struct rewrite_request *request; /* Borrowed. */
+
+    struct policy_storage storage; /* The storage name of the retention policy. */
+    struct policy_storage policy; /* DATABASE/POLICY, which a change of the default leaves valid. */
+    const struct millrace_database *limits; /* That policy, among `databases`. */
+    struct millrace_database *databases;    /* Owned: all policies of the site. */
+    size_t database_count;
+    uint32_t shards;
+    /* The selection, for the shards. The times are in `progress.entry`. */
+    struct query_match where[QUERY_TAGS_MAX];
+    const char *fields[REWRITE_FIELDS_MAX];
+    uint32_t where_count, field_count; /* No fields means all. */
+    int64_t floor_ns; /* Earlier rows cannot be written any more, so they are not read. */
+
+    struct rewrite_records records;
+    struct rewrite_progress progress;
+    struct bytes options, conditions, scales; /* Owned. A new `progress.entry` borrows them. */
+    uint64_t saved_ns;                        /* When the progress was last saved. */
+
+    struct millrace *writer; /* Owned. NULL until it is needed. */
+    struct continuity continuity;
+    struct mark_reply mark; /* The rewrite's mark in the present shard. */
+
+    uint64_t values;      /* How many this process has moved or converted. */
+    uint64_t late_values; /* How many of those have arrived while it ran. */
+    uint64_t refused;     /* How many it has left, because they would not fit or replace another. */
+    struct bytes why;     /* Owned: a sentence about the first of those. */
+    bool is_unsettled; /* Some rows were overwritten in every pass, and are still to be deleted. */
+};
+
+/** Find the policy, load the site's records, and fill in `progress` as for a new rewrite. Errors:
+ * ERR_NOT_FOUND if there is no such database; ERR_TOO_LARGE for the options; those of the site. */
+MUST_CHECK enum err rewrite_job_open(struct rewrite_job *job);
+void rewrite_job_close(struct rewrite_job *job);
+
+/** The selected times in one shard, for all log indexes. */
+struct changes_range rewrite_job_range(struct rewrite_job *job, uint32_t shard);
+
+/** Make a query that counts the selected values from `from_ns` up to `to_ns`, which the caller may
+ * change. Returns NULL if there is no memory. */
+struct query *rewrite_job_count_query(struct rewrite_job *job, int64_t from_ns, int64_t to_ns);
+/** Run such a query, which may be NULL, and free it. */
+MUST_CHECK enum err rewrite_job_count(struct rewrite_job *job, struct query *query,
+                                      uint64_t *ret_count);
+
+/** Save `progress`. The rest is as for rewrite_record_save(). */
+MUST_CHECK enum err rewrite_job_save(struct rewrite_job *job, const char *event);
+
+/** Load a shard's mark, and find out whether it is that of this rewrite. */
+MUST_CHECK enum err rewrite_job_has_mark(struct rewrite_job *job, uint32_t shard, bool *ret_has);
+/** Load it, and create it unless it is. */
+MUST_CHECK enum err rewrite_job_enter(struct rewrite_job *job, uint32_t shard);
+/** Begin another pass over the shard that was entered last. ERR_SEQUENCE: another process has. */
+MUST_CHECK enum err rewrite_job_advance(struct rewrite_job *job, uint32_t shard);
+/** Remove the marks of any rewrite from a policy. */
+MUST_CHECK enum err rewrite_job_remove_marks(struct millrace *m, struct slice storage);
+
+/** Open or replace `writer`, which must have no rows in flight. */
+MUST_CHECK enum err rewrite_job_ready_writer(struct rewrite_job *job);
+
+#endif

@@ -1,0 +1,99 @@
+/*
+ * rewrite_page.h - a page of selected rows, with the target and the new value of each value.
+ *
+ *     rewrite_page_read()      rows by series and time; a *run* is the rows of one series
+ *     rewrite_page_look_up()   what else is stored at their targets, as flags of the *cells*
+ *     rewrite_page_write()     the cells with REWRITE_WRITE
+ *
+ * A lookup requests many series at once, by the sets of their tag values, and joins what comes back
+ * with the page.
+ *
+ * Memory   About four times the page's size, and as much again during a lookup.
+ * Thread   The job's.
+ */
+#ifndef CLIENT_CLI_REWRITE_REWRITE_PAGE_H
+#define CLIENT_CLI_REWRITE_REWRITE_PAGE_H
+
+#include "client/cli/rewrite/rewrite_job.h"
+
+enum { REWRITE_PAGE_BYTES = 4 << 20 };
+
+enum rewrite_cell {
+    REWRITE_VALUE = 1,  /* The cell has a value. Without this flag, it has none. */
+    REWRITE_MISFIT = 2, /* The type of the target's field cannot hold the new value. */
+    REWRITE_RIVAL = 4,  /* Another selected value has the same target. */
+    REWRITE_FOUND = 8,  /* The target has a value, which is in `found`. */
+    REWRITE_STALE = 16, /* That value is the conversion of an earlier version of this one. */
+    REWRITE_WRITE = 32, /* The caller sets this for rewrite_page_write(). */
+};
+
+/** One field of a page. The arrays have an element for each row; a string counts as its hash. */
+struct rewrite_column {
+    const struct column *source;
+    const char *name;     /* The name of the target's field. Borrowed. */
+    enum field_type type; /* Its type, or the one that it is going to get. */
+    uint64_t *before, *after, *found;
+    uint8_t *cells; /* Bits of enum rewrite_cell. */
+};
+
+struct rewrite_run {
+    uint32_t first, count;       /* Its rows. */
+    struct slice source, target; /* Series keys, borrowed from the page. */
+    uint64_t hash;               /* key_hash() of `target`. */
+    bool stays;                  /* The rewrite changes nothing in it, so its cells are empty. */
+};
+
+struct rewrite_sorted_run;
+
+/** A zeroed struct is empty and valid. Everything in it is owned, and valid until the next read. */
+struct rewrite_page {
+    uint32_t rows;
+    const int64_t *times_ns;
+    struct rewrite_column *fields;
+    struct rewrite_run *runs;
+    uint32_t field_count, run_count;
+    uint64_t value_count;
+
+    /* The remaining members are private. */
+    struct columns columns;
+    struct rewrite_sorted_run *sorted;
+    uint32_t field_capacity, run_capacity, sorted_capacity;
+    struct bytes keys, arrays;
+};
+
+void rewrite_page_fini(struct rewrite_page *page);
+
+/**
+ * Read and convert the page that begins at *place, as changes_reader_page() does.
+ *
+ * bytes   the size of the page, at 9 bytes for each time, tag and field of a row
+ * Errors  ERR_LIMIT: a row is too wide, or a new series key is too long; those of a query
+ */
+MUST_CHECK enum err rewrite_page_read(struct rewrite_page *page, struct rewrite_job *job,
+                                      const struct changes_range *range, uint32_t bytes,
+                                      struct query_place *place);
+
+/** Set or clear `flag` in all cells. It is REWRITE_FOUND, REWRITE_RIVAL, or REWRITE_STALE, which
+ * needs the first one and the job's mark of the page's shard. */
+MUST_CHECK enum err rewrite_page_look_up(struct rewrite_page *page, struct rewrite_job *job,
+                                         enum rewrite_cell flag);
+
+/** Whether writing a cell would lose a value, or is impossible. */
+static inline bool rewrite_page_refuses(const struct rewrite_column *field, uint32_t row)
+{
+    uint8_t cell = field->cells[row];
+
+    return (cell & (REWRITE_MISFIT | REWRITE_RIVAL)) != 0 ||
+           ((cell & (REWRITE_FOUND | REWRITE_STALE)) == REWRITE_FOUND &&
+            field->found[row] != field->after[row]);
+}
+
+/** Count such a cell in the job, and describe it there if it is the first. */
+void rewrite_page_note_refusal(const struct rewrite_page *page, struct rewrite_job *job,
+                               const struct rewrite_column *field, uint32_t row);
+
+/** Write the cells with REWRITE_WRITE, and wait until they are stored. Rows that retention has
+ * reached meanwhile are skipped. Errors: those of millrace_write() and millrace_flush(). */
+MUST_CHECK enum err rewrite_page_write(const struct rewrite_page *page, struct rewrite_job *job);
+
+#endif
