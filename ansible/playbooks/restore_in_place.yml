@@ -83,6 +83,8 @@
     - name: Wait
       ansible.builtin.import_role: {name: cluster}
       when: not millrace_is_joining
+    - name: Databases
+      ansible.builtin.import_role: {name: databases}
     - name: Clients
       ansible.builtin.import_role: {name: access}
 

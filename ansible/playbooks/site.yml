@@ -1,7 +1,7 @@
 ---
 # From bare machines to sites that run. It may be run again at any time: it changes what differs from the inventory.
 # While a host is down, it does on the others what needs no restart.
-# --tags takes a part of it: machine, node, clients, gateway, stored, sql, observe.
+# --tags takes a part of it: machine, node, databases, clients, gateway, stored, sql, observe.
 # A playbook that ends with this one can narrow it with site_hosts.
 - name: Machines and nodes
   hosts: "{{ site_hosts | default('millrace') }}"
@@ -27,6 +27,8 @@
     - {role: service, tags: node, when: not millrace_is_joining}
     - {role: managed, tags: [node, gateway]}
     - {role: cluster, tags: node, when: not millrace_is_joining}
+    # It precedes all that lets somebody write: tokens, gateways, restarts with new MQTT settings, and stored settings.
+    - {role: databases, tags: [databases, node, clients, gateway, stored]}
     - {role: access, tags: clients}
 
 - name: Members and gateways
@@ -84,11 +86,11 @@
   ansible.builtin.import_playbook: observe.yml
   tags: observe
 
-# This comes last, since a token that is refused must not keep a site from getting its nodes and gateways.
-- name: Tokens
+# This comes last, since a refused token or retention must not keep a site from getting its nodes and gateways.
+- name: Tokens and databases
   hosts: "{{ site_hosts | default('millrace') }}"
   gather_facts: false
-  tags: clients
+  tags: always
   tasks:
     - name: Report those that a site refuses
       ansible.builtin.import_tasks: tasks/tokens.yml

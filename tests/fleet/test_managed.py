@@ -1,5 +1,6 @@
 """One run makes the managed site s10. Each test continues from the previous one, and test_years.py has a fleet."""
 import json
+import re
 import stat
 
 import pytest
@@ -17,12 +18,14 @@ def fleet(lab):
 
 
 def test_one_run_founds_a_site_and_shows_no_secret(fleet):
-    fleet.sites["s10"].update(millrace_managed=True, millrace_backup_every="12h")
+    fleet.sites["s10"].update(millrace_managed=True, millrace_backup_every="12h",
+                              millrace_databases=[{"name": "kept", "retention": "30d"}])
     output = fleet.play("millrace.edge.site", "-vvv", "--diff", "--skip-tags=sql,observe")
     key = fleet.pki / "site_s10/site.key"
     assert key.read_text() == fleet.file("s10n2", "/var/lib/millrace/keys/site.key").read_text()
     assert {stat.S_IMODE(path.stat().st_mode) for path in key.parent.iterdir()} == {0o600}
     fleet.command("s10", "write", "-", "--db", "plant", data="valve,id=1 open=0.75\n")
+    assert re.search(r"^kept +30d ", fleet.lab.ssh("s10n2", "sudo millrace db list"), re.M)
     assert [node["tls"]["managed"] for node in fleet.nodes("s10")] == [True, True]
     assert "every: 12h" in fleet.lab.ssh("s10n2", "sudo millrace config get settings")
     assert not warnings(output) and json.loads((key.parent / "clients.json").read_text()).keys() == {"device"}

@@ -10,5 +10,7 @@ millrace:
         harbour-2: {ansible_host: 192.0.2.12, millrace_node_id: 2}
         harbour-3: {ansible_host: 192.0.2.13, millrace_node_id: 3}
       vars:
+        millrace_databases:
+          - {name: plant, retention: 90d}
         millrace_uplinks:
           - {name: hq, database: plant, center: site_office, into: fleet}

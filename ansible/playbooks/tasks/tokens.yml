@@ -1,5 +1,7 @@
 ---
-- name: The site accepts the tokens that the controller has
+- name: The site accepts the controller's tokens and the inventory's databases
   ansible.builtin.fail:
-    msg: "{{ millrace_access_checked.refused | join(' ') }}"
-  when: millrace_access_checked.refused | default([]) | length > 0
+    msg: "{{ refused | join(' ') }}"
+  vars:
+    refused: "{{ millrace_access_checked.refused | default([]) + millrace_databases_applied.refused | default([]) }}"
+  when: refused | length > 0

@@ -10,7 +10,3 @@
 
 - name: Clients of a managed site, and the tokens of any
   ansible.builtin.import_tasks: provide.yml
-
-- name: Databases that uplinks send to
-  ansible.builtin.include_tasks: databases.yml
-  when: millrace_is_first and millrace_access_sites | length > 0 and not ansible_check_mode

@@ -5,7 +5,13 @@ millrace_config_all: >-
                                     millrace_config_budget, millrace_config_mqtt, millrace_config_rules,
                                     millrace_config_quotas, millrace_config_rejected, millrace_config_otlp,
                                     {'cluster': {'join': true}} if millrace_config_joins and not millrace_is_managed else {},
-                                    millrace_settings, recursive=true) }}
+                                    millrace_settings, millrace_config_closed, recursive=true) }}
+# A new site that needs no tokens takes rows as soon as it runs, and would create a declared database without its limits.
+# So it starts without MQTT, and creates no database by itself. The role members writes the real settings afterward.
+millrace_config_closed: >-
+  {{ {'databases': {'auto_create': false}, 'mqtt': {'port': 0, 'brokers': []}}
+     if millrace_databases | default([]) and millrace_tls_mode != 'demand' and not millrace_is_managed
+        and millrace_plan.is_new and not millrace_preflight_restores | default(false) else {} }}
 millrace_config_base:
   node:
     id: "{{ millrace_node_id | int }}"

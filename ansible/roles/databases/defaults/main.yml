@@ -1,0 +1,3 @@
+---
+millrace_databases: []
+millrace_databases_force: false
