@@ -224,6 +224,9 @@ void cli_centers_tell_rewrite(const struct cli_centers *centers, const struct cl
             put_time_option(&text, "to", end_ns);
         for (size_t i = 0; i < count; i++)
             put_change(&text, &changes[i], own);
+        /* The center has the site's copies already, which a rewrite would otherwise refuse. */
+        if (only_moves && keeps_all)
+            bytes_put_text(&text, " --again");
         if (text.failed)
             cli_error("rewrite", 0, "no memory for the command for uplink \"%s\"",
                       center.uplink.text);

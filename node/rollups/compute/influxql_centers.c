@@ -146,7 +146,7 @@ static void report_uplink(struct influxql_centers *centers, const struct uplink_
     has_command = why.code == ERR_OK && remedy.where.from_ns < remedy.where.to_ns;
     if (why.code != ERR_END)
         tell_what_is_kept(centers, &remedy, why.code != ERR_OK ? why.detail : "");
-    if (why.code == ERR_OK && remedy.with->statement->explains)
+    if (to != NULL && why.code == ERR_OK && remedy.with->statement->explains)
         keep_for_explain(centers, &remedy,
                          has_command ? bytes_text(&command) : slice_from_text(""));
     else if (has_command)

@@ -246,3 +246,19 @@ def test_the_printed_command_does_what_an_archive_ignores_and_what_a_drop_leaves
     assert center.rows_of(site.name) == right
     finish(center, site.run("db", "drop", site.database, "--yes").stderr)
     assert center.rows_of(site.name) == []
+
+
+def test_the_printed_rewrite_converts_each_row_at_the_center_once(ends):
+    site, center = new_site(ends, "converted"), ends[1]
+    write(site, days(1, 2, 30, 40, series="meter,id=7,site=aft"))
+    with site.gateway():
+        site.wait_equal()
+        site.wait_sent()
+        site.admin("db", "alter", site.database, "--retention", "7d", "--yes")
+        wait_until(lambda: len(site.export()) == 2, "the rows do not expire")
+        for change, number in (("--scale", "v=4"), 7), (("--set-tag", "id=9"), 9):
+            done = site.run("rewrite", "--db", site.database, "--table", "meter", "--where", "site=aft,id=7", *change)
+            assert done.returncode == 0, done.stderr
+            site.wait_sent()
+            finish(center, done.stderr)
+            assert center.rows_of(site.name) == days(1, 2, 30, 40, value=4, series=f"meter,id={number},site=aft")

@@ -69,7 +69,7 @@ Test(cli_centers, only_a_move_is_repeated_for_all_times_and_guarded_rows_are_the
     put_center("older", 20, 30);
     cli_centers_tell_rewrite(&centers, &rows, 25 * NS_PER_S, NULL, 0, false);
     cr_assert_stderr_eq_str(
-        LINE "--db fleet --table t --where site=ship-7\n" LINE
+        LINE "--db fleet --table t --where site=ship-7 --again\n" LINE
              "--db fleet --table t --where site=ship-7 --to 1970-01-01T00:00:20Z\n" LINE
              "--db fleet --table t --where site=ship-7 --to 1970-01-01T00:00:30Z\n");
 }
