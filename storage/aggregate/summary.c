@@ -468,6 +468,7 @@ static enum err add_integral(struct summary *summary, const struct summary_slot 
     const uint8_t *marker;
     enum err err = ERR_OK;
 
+    CHECK(rows->fields != NULL);
     while (markers != NULL && markers->type != 0 && err == ERR_OK &&
            (marker = memchr(markers->present + start, 1, end - start)) != NULL) {
         uint32_t row = (uint32_t)(marker - markers->present);
@@ -480,6 +481,48 @@ static enum err add_integral(struct summary *summary, const struct summary_slot 
         start = row + 1;
     }
     return err == ERR_OK ? add_line(summary, slot, start, end) : err;
+}
+
+static enum err take_counted(const void *arg, const struct counter_step *step)
+{
+    const struct summary_slot *slot = arg;
+    struct summary *summary = CONTAINER_OF(slot->context, struct summary, context);
+    struct group *group = group_at(summary, slot->context->rows->group), current = *group;
+    void *state = NULL;
+    enum err err;
+
+    (void)go_to(summary, slot->context->rows->group, step->time_ns);
+    if (step->corrects && step->spike_ns < group->window.start_ns)
+        return err_set(ERR_INVALID, "a spike ends in a later window");
+    err = find_state(summary, slot, &state);
+    group->recent = current.recent; /* The other calls go on in their window. */
+    group->window = current.window;
+    return err == ERR_OK ? summary_steps_count(slot, state, step) : err;
+}
+
+struct counter_sink summary_state_sink(const struct summary_slot *slot)
+{
+    return (struct counter_sink){take_counted, slot};
+}
+
+enum err summary_end_counter(struct summary *summary, uint32_t group, uint32_t call,
+                             struct counter *counter, const struct counter_level *after,
+                             uint32_t after_count)
+{
+    const struct summary_slot *slot = summary->slots;
+    struct summary_rows rows = {.group = group};
+    enum err err;
+
+    CHECK(summary->context.plan->calls[call].function == SUMMARY_INCREASE);
+    while (slot->calls[0] != call)
+        slot++;
+    summary->context.rows = &rows;
+    group_at(summary, group)->recent = NONE;
+    err = counter_add_levels(counter, after, after_count, summary_state_sink(slot));
+    if (err == ERR_OK)
+        err = counter_end(counter, summary_state_sink(slot));
+    summary->context.rows = NULL;
+    return err;
 }
 
 enum err summary_add(struct summary *summary, const struct summary_rows *rows)

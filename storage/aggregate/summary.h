@@ -28,6 +28,7 @@
 #ifndef STORAGE_AGGREGATE_SUMMARY_H
 #define STORAGE_AGGREGATE_SUMMARY_H
 
+#include "storage/aggregate/counter.h"
 #include "storage/aggregate/summary_plan.h"
 #include "storage/query/order_key.h"
 #include "storage/query/points.h"
@@ -59,11 +60,13 @@ struct summary_series {
     const struct order_tags *tags; /* May be NULL if no auxiliary column is a tag. */
 };
 
-/** The previous point of one series, for one call that adds up steps. A zeroed struct has none. */
+/** What a call that adds up steps remembers of one series. */
 struct summary_line {
+    /* For an integral: the previous point, whose value is a float. A zeroed struct has none. */
     bool has_point;
-    int64_t time_ns; /* An increase does not use it. */
-    uint64_t bits;   /* A float for an integral. For an increase, a positive number of its type. */
+    int64_t time_ns;
+    uint64_t bits;
+    struct counter *counter; /* Borrowed. For an increase. */
 };
 
 /** Rows of one group, in ascending order of time. None of their values is NaN. */
@@ -80,8 +83,13 @@ struct summary_rows {
     void *arg;
 };
 
-/** Add rows, of which nothing stays borrowed. ERR_INVALID if a reading exceeds its modulus. */
+/** Add rows, of which nothing stays borrowed. An increase has the errors of counter.h. */
 MUST_CHECK enum err summary_add(struct summary *summary, const struct summary_rows *rows);
+/** End the counter of an increase, which is the plan's call number `call`, with the readings that
+ * follow the time range. They decide the steps that it still holds. */
+MUST_CHECK enum err summary_end_counter(struct summary *summary, uint32_t group, uint32_t call,
+                                        struct counter *counter, const struct counter_level *after,
+                                        uint32_t after_count);
 
 /** Remove all that has been added to the window of a time, in one group. */
 void summary_remove(struct summary *summary, uint32_t group, int64_t time_ns);

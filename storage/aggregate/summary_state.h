@@ -100,6 +100,12 @@ bool summary_best_excludes(const struct summary_slot *slot, const void *state, i
 void summary_steps_extend(const struct summary_slot *slot, void *state, int64_t time_ns,
                           double value, int64_t to_ns);
 
+/** For a state of summary_steps_increases: add a step. */
+MUST_CHECK enum err summary_steps_count(const struct summary_slot *slot, void *state,
+                                        const struct counter_step *step);
+/** Gives each step of a counter to the window of its time, which may move all states. */
+struct counter_sink summary_state_sink(const struct summary_slot *slot);
+
 /* ---- Memory -------------------------------------------------------------------------------- */
 
 MUST_CHECK enum err summary_state_charge(struct summary_context *context, uint64_t bytes);

@@ -39,7 +39,7 @@ void summary_steps_extend(const struct summary_slot *slot, void *state, int64_t 
         value = last + (value - last) / whole * part;
     areas->area += (value + last) / 2 * width_of(slot, line->time_ns, to_ns);
     areas->has_area = true;
-    *line = (struct summary_line){true, to_ns, float_to_bits(value)};
+    *line = (struct summary_line){true, to_ns, float_to_bits(value), NULL};
 }
 
 static enum err add_areas(const struct summary_slot *slot, void *state,
@@ -66,7 +66,7 @@ static enum err add_areas(const struct summary_slot *slot, void *state,
         area += (number + last) / 2 * width;
         last = number;
     }
-    *line = (struct summary_line){true, times_ns[run->count - 1], float_to_bits(last)};
+    *line = (struct summary_line){true, times_ns[run->count - 1], float_to_bits(last), NULL};
     /* As in InfluxDB, a line that ends where a window begins gives that window no result. */
     areas->has_area |= line->time_ns > slot->context->window_ns;
     areas->area = area;
@@ -108,33 +108,14 @@ const struct summary_kind summary_steps_areas = {sizeof(struct areas), add_areas
 /* ---- Increases ----------------------------------------------------------------------------- */
 
 /*
- * The steps of a run add up to its last reading less the one before it, plus what each restart or
- * rollover has taken from the counter. Only those few terms are summed, and exactly, so the result
- * does not depend on how the rows are divided, and 13000.3 - 13000.1 is 0.2.
+ * counter.h finds the steps, and merges those of a plain rise. Their readings are summed exactly,
+ * so the result does not depend on how the rows are divided, and 13000.3 - 13000.1 is 0.2.
  */
 struct increases {
     bool has_rows;
     struct aggregate_sum sum; /* For integers, `decimals` is their plain sum. */
     uint64_t charged;         /* The bytes that `sum` owns. */
 };
-
-/* The bits of the largest reading that counts. Positive numbers of any type sort as their bits. */
-static uint64_t largest_reading(const struct summary_call *call)
-{
-    if (call->argument != 0)
-        return points_cast(FIELD_FLOAT, call->type, call->argument);
-    if (call->type == FIELD_FLOAT)
-        return float_to_bits(INFINITY) - 1;
-    return call->type == FIELD_INT ? INT64_MAX : UINT64_MAX;
-}
-
-/* A smaller fall is jitter: a negative step, which the next rise cancels. */
-static bool falls_by_a_tenth(unsigned type, uint64_t before, uint64_t after)
-{
-    if (type == FIELD_FLOAT)
-        return float_from_bits(after) < 0.9 * float_from_bits(before);
-    return before - after > before / 10;
-}
 
 static enum err add_term(const struct summary_slot *slot, struct increases *increases,
                          uint64_t bits, bool is_negative)
@@ -152,59 +133,36 @@ static enum err add_term(const struct summary_slot *slot, struct increases *incr
     return err == ERR_OK ? summary_state_own(slot->context, &increases->charged, owned) : err;
 }
 
-/* Add what a fall from this reading has taken: the modulus, or else all that was counted. */
-static enum err add_fall(const struct summary_slot *slot, struct increases *increases,
-                         uint64_t before)
+static enum err add_modulus(const struct summary_slot *slot, struct increases *increases)
 {
-    const struct summary_call *call = &slot->call;
-    double modulus = float_from_bits(call->argument);
+    double modulus = float_from_bits(slot->call.argument);
     enum err err;
 
-    if (call->argument == 0 || points_number(call->type, before) < 0.75 * modulus)
-        return add_term(slot, increases, before, false);
-    if (call->type == FIELD_FLOAT)
-        return add_term(slot, increases, call->argument, false);
+    if (slot->call.type == FIELD_FLOAT)
+        return add_term(slot, increases, slot->call.argument, false);
     /* A modulus of 2^64 does not fit into one term. */
     err = add_term(slot, increases, (uint64_t)ceil(modulus / 2), false);
     return err == ERR_OK ? add_term(slot, increases, (uint64_t)(modulus / 2), false) : err;
 }
 
-static enum err check_skipped(const struct summary_call *call, uint64_t bits)
+enum err summary_steps_count(const struct summary_slot *slot, void *state,
+                             const struct counter_step *step)
 {
-    double reading = points_number(call->type, bits);
+    struct increases *increases = state;
+    enum err err = step->rolls_over ? add_modulus(slot, increases) : ERR_OK;
 
-    if (call->argument == 0 || reading == 0 || isinf(reading))
-        return ERR_OK;
-    return err_set(ERR_INVALID,
-                   "increase() found the reading %.15g, which is not between 0 and the modulus "
-                   "%.15g: correct the modulus, or delete such readings or exclude them in WHERE",
-                   reading, float_from_bits(call->argument));
+    increases->has_rows = true;
+    if (err == ERR_OK)
+        err = add_term(slot, increases, step->to, false);
+    return err == ERR_OK && step->from != 0 ? add_term(slot, increases, step->from, true) : err;
 }
 
 static enum err add_increases(const struct summary_slot *slot, void *state,
                               const struct summary_run *run)
 {
-    struct summary_line *line = summary_state_line(slot);
-    struct increases *increases = state;
-    const uint64_t *bits = run->bits, largest = largest_reading(&slot->call);
-    uint64_t first = line->has_point ? line->bits : 0, last = first;
-    enum err err = ERR_OK;
-
-    increases->has_rows = true;
-    for (uint32_t i = 0; i < run->count && err == ERR_OK; i++) {
-        if (bits[i] - 1 >= largest) {
-            err = check_skipped(&slot->call, bits[i]);
-            continue;
-        }
-        if (bits[i] < last && falls_by_a_tenth(slot->call.type, last, bits[i]))
-            err = add_fall(slot, increases, last);
-        first = first != 0 ? first : bits[i];
-        last = bits[i];
-    }
-    *line = (struct summary_line){.has_point = last != 0, .bits = last};
-    if (err == ERR_OK && first != last)
-        err = add_term(slot, increases, last, false);
-    return err == ERR_OK && first != last ? add_term(slot, increases, first, true) : err;
+    ((struct increases *)state)->has_rows = true;
+    return counter_add(summary_state_line(slot)->counter, run->times_ns, run->bits, run->count,
+                       summary_state_sink(slot));
 }
 
 static enum err put_increases(const struct summary_slot *slot, void *state)

@@ -28,6 +28,8 @@ struct summarizer {
      * and the time of its latest row. */
     struct summary_line *lines;
     int64_t *latest_ns;
+    struct counter *counters; /* Owned: those of the lines of increases, in their order. */
+    bool is_unsorted;         /* The rows of a series have come out of order. */
     bool merges_all; /* The rows of each series are certain to come in the order of time. */
 
     struct columns batch;
@@ -139,9 +141,15 @@ static enum err find_group(struct summarizer *own, uint32_t *ret_group)
 
 /* ---- Rows ---------------------------------------------------------------------------------- */
 
+/* The coordinator reads the rows of a counter that is refused, and names its series. */
+static enum err leave_refusal(const struct summarizer *own, enum err err)
+{
+    return err == ERR_INVALID && own->counters != NULL ? ERR_END : err;
+}
+
 static enum err add_some(struct summarizer *own, const struct summary_rows *rows)
 {
-    enum err err = summary_add(own->summary, rows);
+    enum err err = leave_refusal(own, summary_add(own->summary, rows));
 
     if (err == ERR_OK && summary_bytes(own->summary) > own->flush_bytes) {
         err = summary_encode(own->summary, send_part, own);
@@ -157,7 +165,8 @@ static enum err add_some(struct summarizer *own, const struct summary_rows *rows
 /* Give rows the lines of the current series. ERR_END if it has had later rows already. */
 static enum err find_lines(struct summarizer *own, struct summary_rows *rows)
 {
-    if (!own->merges_all && rows->times_ns[rows->start] <= own->latest_ns[own->at])
+    own->is_unsorted = !own->merges_all && rows->times_ns[rows->start] <= own->latest_ns[own->at];
+    if (own->is_unsorted)
         return ERR_END;
     own->latest_ns[own->at] = rows->times_ns[rows->start + rows->count - 1];
     rows->lines = own->lines + (size_t)own->at * own->plan.call_count;
@@ -276,7 +285,9 @@ static enum err add_region(void *arg, const struct scan_region *region, enum sca
 
 static void forget_series(struct summarizer *own)
 {
+    const struct query *query = own->regions.query;
     size_t count = (size_t)own->regions.match.count + 1;
+    struct counter *counter = own->counters;
 
     memset(own->groups, 0xff, count * sizeof *own->groups);
     if (own->lines == NULL)
@@ -284,6 +295,38 @@ static void forget_series(struct summarizer *own)
     memset(own->lines, 0, count * own->plan.call_count * sizeof *own->lines);
     for (size_t i = 0; i < count; i++)
         own->latest_ns[i] = INT64_MIN;
+    for (size_t i = 0; counter != NULL && i < count * own->plan.call_count; i++) {
+        const struct summary_call *call = &own->plan.calls[i % own->plan.call_count];
+
+        if (call->function != SUMMARY_INCREASE)
+            continue;
+        *counter = (struct counter){.type = call->type,
+                                    .modulus = float_from_bits(call->argument),
+                                    .from_ns = query->from_ns,
+                                    .to_ns = query->to_ns,
+                                    .name = "",
+                                    .lacks_before = query->from_ns != INT64_MIN,
+                                    .lacks_after = query->to_ns != INT64_MAX};
+        own->lines[i].counter = counter++;
+    }
+}
+
+static enum err end_counters(struct summarizer *own)
+{
+    uint32_t calls = own->plan.call_count, group = 0;
+    enum err err = ERR_OK;
+
+    for (size_t i = 0; i < (size_t)own->regions.match.count * calls && err == ERR_OK; i++) {
+        struct counter *counter = own->lines[i].counter;
+
+        if (counter == NULL || counter->held_count == 0)
+            continue;
+        own->at = (uint32_t)(i / calls);
+        err = find_group(own, &group);
+        if (err == ERR_OK)
+            err = summary_end_counter(own->summary, group, (uint32_t)(i % calls), counter, NULL, 0);
+    }
+    return leave_refusal(own, err);
 }
 
 static enum err summarize(struct summarizer *own, bool merges_all)
@@ -302,6 +345,8 @@ static enum err summarize(struct summarizer *own, bool merges_all)
     /* Without an estimate, only the rows that have to be merged divide a region. */
     regions->row_size = merges_all ? (double)CELL_BYTES * (regions->decode.column_count + 1.0) : 0;
     err = scan_regions_run(regions, SCAN_BY_TIME, merges_all ? merge_region : add_region, own);
+    if (err == ERR_OK && own->counters != NULL)
+        err = end_counters(own);
     if (err == ERR_OK)
         err = summary_encode(own->summary, send_part, own);
     summary_free(own->summary);
@@ -319,19 +364,27 @@ static enum err take_lines(struct summarizer *own, size_t count)
 {
     uint64_t bytes =
         count * (own->plan.call_count * (uint64_t)sizeof *own->lines + sizeof(int64_t));
+    size_t counters = 0;
     bool adds_steps = false;
     enum err err;
 
-    for (uint32_t i = 0; i < own->plan.call_count; i++)
+    for (uint32_t i = 0; i < own->plan.call_count; i++) {
         adds_steps |= summary_plan_adds_steps(own->plan.calls[i].function);
+        counters += own->plan.calls[i].function == SUMMARY_INCREASE ? count : 0;
+    }
     if (!adds_steps)
         return ERR_OK;
+    if (counters * sizeof *own->counters > own->memory.limit / 2)
+        return ERR_END; /* The coordinator needs only one at a time. */
+    bytes += counters * sizeof *own->counters;
     err = reserve(&own->memory, bytes);
     if (err != ERR_OK)
         return err;
     own->memory.limit -= bytes;
     own->lines = malloc(count * own->plan.call_count * sizeof *own->lines);
     own->latest_ns = malloc(count * sizeof *own->latest_ns);
+    if (counters > 0 && (own->counters = malloc(counters * sizeof *own->counters)) == NULL)
+        return no_memory(own);
     return own->lines != NULL && own->latest_ns != NULL ? ERR_OK : no_memory(own);
 }
 
@@ -345,8 +398,9 @@ static enum err run(struct summarizer *own)
     if (err == ERR_OK)
         err = summarize(own, false);
     /* A late write has put the rows of a series out of order, so they have to be sorted. */
-    if (err == ERR_END && own->sent == 0)
+    if (err == ERR_END && own->is_unsorted && own->sent == 0)
         err = summarize(own, true);
+    free(own->counters);
     free(own->latest_ns);
     free(own->lines);
     free(own->groups);

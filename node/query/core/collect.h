@@ -15,7 +15,8 @@
  * An integral and an increase work within each series, so in place of sorted rows they read one
  * series after another (collect_series.h). They also do so if a shard sends an empty part, and
  * below LEVEL_SERIES_STEPS. A shard sees only the time range, so after its parts the job adds the
- * step of an increase that leads into that range.
+ * step of an increase that leads into that range. If an edge of the range cuts through readings
+ * that a counter holds (counter.h), the job starts again with the rows.
  *
  * collect_result.h describes the result.
  *
@@ -46,9 +47,9 @@ struct collect_weights {
 /** The continuous query for which an increase is computed. */
 struct collect_rollup {
     const char *database, *table; /* Its target. The table is NULL if it is named as the source. */
-    /* Gets the time of each series' first reading after the range, whose step depends on the rows
-     * within it. It may be NULL. */
-    void (*take_next)(struct collect_rollup *rollup, int64_t time_ns);
+    /* Gets the time of each reading outside the range whose step depends on the rows within it. It
+     * may be NULL. */
+    void (*take_other)(struct collect_rollup *rollup, int64_t time_ns);
     /* Gets the time of a reading whose window has no result, because retention or pruning has
      * removed the reading before it. It is NULL if neither has removed any row. */
     void (*take_lost)(struct collect_rollup *rollup, int64_t time_ns);

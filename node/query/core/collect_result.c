@@ -51,7 +51,7 @@ unsigned collect_result_type(const struct collect_rule *rule)
     case SUMMARY_STDDEV:
     case SUMMARY_INTEGRAL:
         return FIELD_FLOAT;
-    case SUMMARY_INCREASE: /* Jitter can make that of an unsigned counter negative. */
+    case SUMMARY_INCREASE: /* The summary gives a signed one. */
         return rule->field.type == FIELD_UINT ? FIELD_INT : rule->field.type;
     default:
         return rule->field.type;

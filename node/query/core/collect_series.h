@@ -2,14 +2,14 @@
  * collect_series.h - adds the steps of integrals, or those of one increase, to a summary, from rows
  * that it reads one series after another.
  *
- * An increase starts from the last reading of each series before the time range. Series of
- * different databases or policies are different series, even if their tags are equal.
+ * An increase needs the readings of each series around the time range. Series of different
+ * databases or policies are different series, even if their tags are equal.
  *
- * For a continuous query, two more reads follow: one for the next reading of each series, and that
- * of collect_history.h.
+ * For a continuous query, the read of collect_history.h follows.
  *
  * Memory   That of series_walk.h and collect_history.h.
- * Errors   Those of series_walk.h and summary_add().
+ * Errors   Those of series_walk.h and summary_add(). ERR_END if `only_first` is not enough,
+ *          because a counter needs its earlier readings for more than one step.
  * Thread   The job's.
  */
 #ifndef NODE_QUERY_CORE_COLLECT_SERIES_H

@@ -13,7 +13,7 @@ struct period_scan {
     struct arena arena; /* Owns the arrays. */
 
     /* The walk's columns are the value and the marker of each key, and then those of the calls. Its
-     * lookbacks are the keys, and then the increases. */
+     * lookbacks are the keys, and then two for each increase. */
     struct series_walk_read read;
     const char **fields;
     struct row_column *columns;
@@ -27,6 +27,8 @@ struct period_scan {
     struct summary_plan plan;
     uint32_t *column_of; /* The task's column for each call. */
     struct summary_line *lines;
+    struct series_walk_counter *counters; /* Those of the increases. */
+    uint32_t counter_count;
     bool has_integral;
     struct summary_memory memory;
     struct summary *summary; /* Owned. NULL if there is no call. */
@@ -86,11 +88,13 @@ static void add_call(struct period_scan *scan, uint32_t at, enum summary_functio
     scan->has_integral |= function == SUMMARY_INTEGRAL;
     if (function == SUMMARY_INTEGRAL)
         call->marker = 1 + add_column(scan, column->marker, FIELD_BOOL);
-    if (function == SUMMARY_INCREASE)
+    scan->counter_count += function == SUMMARY_INCREASE;
+    for (uint32_t side = 0; function == SUMMARY_INCREASE && side < 2; side++)
         scan->lookbacks[scan->read.lookback_count++] =
             (struct series_walk_lookback){.field = column->field,
                                           .type = column->type,
                                           .is_counter = true,
+                                          .is_after = side == 1,
                                           .oldest_ns = INT64_MIN};
 }
 
@@ -102,7 +106,7 @@ static enum err make_plan(struct period_scan *scan)
 
     scan->read.fields = scan->fields = arena_take(arena, 2 * count, sizeof *scan->fields);
     scan->read.columns = scan->columns = arena_take(arena, 2 * count, sizeof *scan->columns);
-    scan->read.lookbacks = scan->lookbacks = arena_take(arena, count, sizeof *scan->lookbacks);
+    scan->read.lookbacks = scan->lookbacks = arena_take(arena, 2 * count, sizeof *scan->lookbacks);
     scan->keys = arena_take(arena, count, sizeof *scan->keys);
     scan->plan.calls = arena_take(arena, 2 * count, sizeof *scan->plan.calls);
     scan->column_of = arena_take(arena, 2 * count, sizeof *scan->column_of);
@@ -124,6 +128,9 @@ static enum err make_plan(struct period_scan *scan)
         if (column->result == PERIOD_SPREAD)
             add_call(scan, i, SUMMARY_MIN);
     }
+    scan->counters = arena_take(arena, scan->counter_count, sizeof *scan->counters);
+    if (scan->counters == NULL)
+        return arena->memory->refused;
     if (scan->plan.call_count <= SUMMARY_CALLS_MAX)
         return ERR_OK;
     return err_set(ERR_LIMIT, "GROUP BY run() exceeds the limit of %d functions: name the fields",
@@ -236,6 +243,16 @@ static enum err summarize(struct period_scan *scan, const struct row_run *run, u
     return scan->summary != NULL && start < end ? summary_add(scan->summary, &rows) : ERR_OK;
 }
 
+/* Whether a step may yet be added to an earlier period. */
+static bool holds_steps(const struct period_scan *scan)
+{
+    for (uint32_t i = 0; i < scan->counter_count; i++) {
+        if (scan->counters[i].state.held_count > 0)
+            return true;
+    }
+    return false;
+}
+
 static enum err add_run(struct period_scan *scan, const struct row_run *run, uint64_t *work)
 {
     const struct period_list *list = period_finder_list(scan->finder);
@@ -248,7 +265,7 @@ static enum err add_run(struct period_scan *scan, const struct row_run *run, uin
     while (before > 0 && run->times_ns[before - 1] >= list->starts_ns[list->count - 1])
         before--;
     err = summarize(scan, run, 0, before);
-    if (err == ERR_OK)
+    if (err == ERR_OK && !holds_steps(scan))
         err = end_periods(scan, work);
     return err == ERR_OK ? summarize(scan, run, before, run->count) : err;
 }
@@ -256,7 +273,8 @@ static enum err add_run(struct period_scan *scan, const struct row_run *run, uin
 static enum err begin_series(struct period_scan *scan)
 {
     const struct series_walk_start *starts = series_walk_starts(scan->walk);
-    const struct series_walk_start *counter = starts + scan->key_count;
+    struct series_walk_counter *counter = scan->counters;
+    uint32_t lookback = scan->key_count;
 
     scan->in_series = true;
     scan->group = series_walk_group(scan->walk);
@@ -265,18 +283,28 @@ static enum err begin_series(struct period_scan *scan)
         scan->lines[i] = (struct summary_line){0};
         if (scan->plan.calls[i].function != SUMMARY_INCREASE)
             continue;
-        scan->lines[i].has_point = counter->value.type != 0;
-        scan->lines[i].bits = counter++->value.bits;
+        series_walk_begin_counter(scan->walk, lookback, &scan->plan.calls[i], counter);
+        counter->after = starts[lookback + 1];
+        scan->lines[i].counter = &counter++->state;
+        lookback += 2;
     }
     return period_finder_begin(scan->finder, starts);
 }
 
 static enum err end_series(struct period_scan *scan, uint64_t *work)
 {
+    struct series_walk_counter *counter = scan->counters;
     enum err err = period_finder_end(scan->finder);
 
     scan->in_series = false;
     update_windows(scan);
+    for (uint32_t i = 0; i < scan->plan.call_count && err == ERR_OK; i++) {
+        if (scan->lines[i].counter == NULL)
+            continue;
+        err = summary_end_counter(scan->summary, 0, i, &counter->state, counter->after.levels,
+                                  counter->after.level_count);
+        counter++;
+    }
     return err == ERR_OK ? end_periods(scan, work) : err;
 }
 

@@ -1,10 +1,12 @@
 #include "node/query/core/series_walk.h"
 
 #include <float.h>
+#include <stdio.h>
 
 #include "node/query/core/arena.h"
 #include "storage/base/check.h"
 #include "storage/base/integers.h"
+#include "storage/text/quote.h"
 
 enum {
     RUN_ROWS_MAX = 1024,
@@ -12,6 +14,9 @@ enum {
     SLICE_SHARE = 4, /* The slices take this share of the account at most. */
     /* A shard takes several times the size of a slice to make it, and larger ones are no faster. */
     SLICE_BYTES = 1 << 20,
+    LEVELS_MAX = 2 * COUNTER_CHANGES,
+    LIMIT_FIRST = COUNTER_RISES + 4, /* The rows of each series that are requested for levels. */
+    LIMIT_GROWS = 8,
 };
 
 static const char WHAT[] = "the last values before the time range";
@@ -22,6 +27,15 @@ struct stacked {
     struct series_walk_start start;
 };
 
+/* The levels of one series, nearest to the range first, while they are read. */
+struct gathering {
+    struct stacked *series; /* NULL if there is none. */
+    uint32_t stage, count, rises;
+    uint64_t rows, limit; /* The rows under the reader's limit, and that limit. */
+    int64_t time_ns;      /* That of the last row. */
+    struct counter_level *levels;
+};
+
 struct series_walk {
     struct series_walk_read read;
     struct query query;
@@ -29,6 +43,8 @@ struct series_walk {
     struct stacked **stacks;          /* The top of each lookback's stack. */
     struct series_walk_start *starts; /* Those of the current series. */
     const char *lookback_fields[2];
+    struct stacked *bottom; /* That of the stack that is being filled. */
+    struct gathering gathering;
 
     /* The lookback that is being read. It is `lookback_count` for the range, and then one more. */
     uint32_t stage;
@@ -44,7 +60,7 @@ struct series_walk {
 
 /* ---- Readers ------------------------------------------------------------------------------- */
 
-/* Add to a query's filter that a field is positive and finite. */
+/* Add to a query's filter that a field is finite and not negative. */
 static enum err keep_readings(struct series_walk *walk, const char *field, struct query *query)
 {
     struct bytes filter = {0};
@@ -52,7 +68,7 @@ static enum err keep_readings(struct series_walk *walk, const char *field, struc
 
     row_filter_put_text(&filter, ROW_FILTER_FIELD, slice_from_text(field));
     row_filter_put_bits(&filter, ROW_FILTER_INT, 0);
-    row_filter_put(&filter, ROW_FILTER_GREATER);
+    row_filter_put(&filter, ROW_FILTER_GREATER_EQUAL);
     row_filter_put_text(&filter, ROW_FILTER_FIELD, slice_from_text(field));
     row_filter_put_bits(&filter, ROW_FILTER_FLOAT, float_to_bits(DBL_MAX));
     row_filter_put(&filter, ROW_FILTER_LESS_EQUAL);
@@ -91,7 +107,7 @@ static enum err open_reader(struct series_walk *walk, struct job_env *env, struc
                                 &walk->reader);
     if (err == ERR_OK)
         err = row_reader_select(walk->reader, env, read->columns, read->column_count,
-                                query->limit > 0 ? 1 : (uint32_t)min_u64(rows_max, RUN_ROWS_MAX));
+                                query->limit == 1 ? 1 : (uint32_t)min_u64(rows_max, RUN_ROWS_MAX));
     if (err != ERR_OK) {
         row_reader_free(walk->reader, env);
         walk->reader = NULL;
@@ -102,6 +118,7 @@ static enum err open_reader(struct series_walk *walk, struct job_env *env, struc
 static enum err open_lookback(struct series_walk *walk, struct job_env *env)
 {
     const struct series_walk_lookback *lookback = &walk->read.lookbacks[walk->stage];
+    struct gathering *own = &walk->gathering;
     struct row_column column = {NULL, 0, lookback->type};
     struct series_walk_read read = {.databases = walk->read.databases,
                                     .fields = walk->lookback_fields,
@@ -118,7 +135,20 @@ static enum err open_lookback(struct series_walk *walk, struct job_env *env)
     query.limit = 1;
     query.slice.descending = true;
     query.row_field = false;
-    return err == ERR_OK ? open_reader(walk, env, &query, &read) : err;
+    if (lookback->is_counter)
+        query.limit = own->limit = own->series != NULL ? own->limit : LIMIT_FIRST;
+    if (lookback->is_after) {
+        query.from_ns = walk->query.to_ns;
+        query.to_ns = INT64_MAX;
+        query.slice.descending = false;
+    }
+    if (err == ERR_OK)
+        err = open_reader(walk, env, &query, &read);
+    if (err == ERR_OK && own->series != NULL)
+        row_reader_resume(walk->reader,
+                          (struct slice){own->series->key.data, own->series->key.size},
+                          own->time_ns, 0);
+    return err;
 }
 
 static enum err open_range(struct series_walk *walk, struct job_env *env)
@@ -135,28 +165,101 @@ static enum err open_range(struct series_walk *walk, struct job_env *env)
 
 /* ---- Starts -------------------------------------------------------------------------------- */
 
+/* Add a start for the series of the run, and copy its text. Returns NULL without memory. */
+static struct stacked *push(struct series_walk *walk, struct scan_value value)
+{
+    struct order_key key = row_reader_series(walk->reader, 0);
+    struct stacked **place = &walk->stacks[walk->stage];
+    struct stacked *top = arena_take(
+        &walk->arena, 1, sizeof *top + key.size + (value.type == FIELD_STRING ? value.size : 0));
+    char *copy;
+
+    if (top == NULL)
+        return NULL;
+    copy = (char *)(top + 1);
+    key.data = memcpy(copy, key.data, key.size);
+    if (value.type == FIELD_STRING)
+        value.text = memcpy(copy + key.size, value.text, value.size);
+    if (walk->read.lookbacks[walk->stage].is_after && *place != NULL)
+        place = &walk->bottom->next; /* These series come in ascending order. */
+    *top = (struct stacked){*place, key, {.value = value, .time_ns = walk->run.times_ns[0]}};
+    return walk->bottom = *place = top;
+}
+
 /* A row without the value is a marker, after which its series has no start. */
 static enum err push_start(struct series_walk *walk)
 {
-    struct order_key key = row_reader_series(walk->reader, 0);
-    struct scan_value value;
-    struct stacked *top;
-    char *copy;
+    if (walk->run.columns->present[0] && push(walk, scan_value_at(walk->run.columns, 0)) == NULL)
+        return walk->arena.memory->refused;
+    walk->run.count = 0;
+    return ERR_OK;
+}
 
-    if (walk->run.columns->present[0]) {
-        value = scan_value_at(walk->run.columns, 0);
-        top = arena_take(&walk->arena, 1,
-                         sizeof *top + key.size + (value.type == FIELD_STRING ? value.size : 0));
-        if (top == NULL)
-            return walk->arena.memory->refused;
-        copy = (char *)(top + 1);
-        key.data = memcpy(copy, key.data, key.size);
-        if (value.type == FIELD_STRING)
-            value.text = memcpy(copy + key.size, value.text, value.size);
-        *top = (struct stacked){walk->stacks[walk->stage], key, {value, walk->run.times_ns[0]}};
-        walk->stacks[walk->stage] = top;
+/* ---- Levels -------------------------------------------------------------------------------- */
+
+/* Returns whether the series needs no further reading. */
+static bool add_reading(struct gathering *own, bool is_after, int64_t time_ns, uint64_t bits)
+{
+    struct counter_level *level = &own->levels[own->count - (own->count > 0)];
+
+    if (own->count == 0 || bits != level->bits) {
+        own->rises = own->count > 0 && (bits > level->bits) == is_after ? own->rises + 1 : 0;
+        level = &own->levels[own->count++];
+        *level = (struct counter_level){bits, time_ns, time_ns, 0};
+    }
+    *(is_after ? &level->last_ns : &level->first_ns) = time_ns;
+    return ++level->count == COUNTER_REPEATS || own->rises == COUNTER_RISES ||
+           own->count == LEVELS_MAX;
+}
+
+static enum err gather_levels(struct series_walk *walk, struct job_env *env)
+{
+    const struct points *values = walk->run.columns;
+    struct gathering *own = &walk->gathering;
+    bool is_after = walk->read.lookbacks[walk->stage].is_after, is_done = false;
+
+    if (own->levels == NULL)
+        own->levels = arena_take(&walk->arena, LEVELS_MAX, sizeof *own->levels);
+    if (own->levels != NULL && own->series == NULL)
+        own->series = push(walk, (struct scan_value){0});
+    if (own->levels == NULL || own->series == NULL)
+        return walk->arena.memory->refused;
+    own->stage = walk->stage;
+    for (uint32_t i = 0; i < walk->run.count && !is_done; i++, own->rows++) {
+        own->time_ns = walk->run.times_ns[i];
+        if (values->type != 0 && values->present[i]) /* The filter lets -0 pass. */
+            is_done =
+                add_reading(own, is_after, own->time_ns,
+                            points_number(values->type, values->bits[i]) > 0 ? values->bits[i] : 0);
     }
     walk->run.count = 0;
+    walk->begins_series = false;
+    if (is_done && own->limit > LIMIT_FIRST && own->rows < own->limit / LIMIT_GROWS / LIMIT_GROWS) {
+        own->limit /= LIMIT_GROWS;
+        row_reader_change(walk->reader, env, own->limit, !is_after);
+    } else if (is_done) {
+        row_reader_skip_group(walk->reader);
+    } else if (own->rows == own->limit) {
+        own->limit *= LIMIT_GROWS;
+        own->rows = 0;
+        row_reader_free(walk->reader, env);
+        walk->reader = NULL;
+    }
+    return ERR_OK;
+}
+
+static enum err keep_levels(struct series_walk *walk)
+{
+    struct gathering *own = &walk->gathering;
+    struct counter_level *levels = arena_take(&walk->arena, own->count, sizeof *levels);
+
+    if (levels == NULL)
+        return walk->arena.memory->refused;
+    for (uint32_t i = 0; i < own->count; i++)
+        levels[walk->read.lookbacks[own->stage].is_after ? i : own->count - 1 - i] = own->levels[i];
+    own->series->start.levels = levels;
+    own->series->start.level_count = own->count;
+    *own = (struct gathering){.limit = own->limit, .levels = own->levels};
     return ERR_OK;
 }
 
@@ -173,6 +276,7 @@ static bool begin_series(struct series_walk *walk)
     for (uint32_t i = 0; i < walk->read.lookback_count; i++) {
         const struct stacked *top = walk->stacks[i];
 
+        DCHECK(top == NULL || top->key.data != NULL);
         if (top != NULL && (key.data == NULL || order_key_compare(top->key, key) < 0)) {
             key = top->key;
             walk->begins_series = true;
@@ -221,12 +325,16 @@ enum err series_walk_next(struct series_walk *walk, struct job_env *env,
     uint32_t range = walk->read.lookback_count;
 
     *ret_next = WALK_MORE;
+    if (walk->gathering.series != NULL &&
+        (walk->begins_series || walk->gathering.stage != walk->stage))
+        return keep_levels(walk);
     if (walk->reader == NULL && walk->stage <= range)
         return walk->stage < range ? open_lookback(walk, env) : open_range(walk, env);
     if (walk->reader != NULL && walk->run.count == 0)
         return read_run(walk, env, ret_next);
     if (walk->stage < range)
-        return push_start(walk);
+        return walk->read.lookbacks[walk->stage].is_counter ? gather_levels(walk, env)
+                                                            : push_start(walk);
     if (walk->reader == NULL || walk->begins_series) {
         *ret_next = begin_series(walk) ? WALK_SERIES : WALK_END;
         return ERR_OK;
@@ -242,6 +350,38 @@ const struct series_walk_start *series_walk_starts(const struct series_walk *wal
     return walk->starts;
 }
 
+static void name_series(const struct series_walk *walk, char *name, size_t capacity)
+{
+    size_t size =
+        (size_t)snprintf(name, capacity, "%s", quote(slice_from_text(walk->query.table)).text);
+
+    for (uint32_t i = 0; i < walk->tags.count; i++) {
+        const struct tag *tag = &walk->tags.tags[i];
+        size_t more = (size_t)snprintf(name + size, capacity - size, ",%s=%s",
+                                       quote(tag->name).text, quote(tag->value).text);
+
+        size += more < capacity - size ? more : 0;
+        name[size] = '\0';
+    }
+}
+
+void series_walk_begin_counter(const struct series_walk *walk, uint32_t lookback,
+                               const struct summary_call *call, struct series_walk_counter *counter)
+{
+    const struct series_walk_start *before = &walk->starts[lookback];
+    enum err err;
+
+    name_series(walk, counter->name, sizeof counter->name);
+    counter->state = (struct counter){.type = call->type,
+                                      .modulus = float_from_bits(call->argument),
+                                      .from_ns = walk->query.from_ns,
+                                      .to_ns = walk->query.to_ns,
+                                      .name = counter->name};
+    err = counter_add_levels(&counter->state, before->levels, before->level_count,
+                             (struct counter_sink){0});
+    CHECK(err == ERR_OK); /* Nothing before the range is passed on or refused. */
+}
+
 struct slice series_walk_group(const struct series_walk *walk)
 {
     return walk->group;
@@ -254,7 +394,7 @@ enum err series_walk_new(struct job_env *env, const struct series_walk_read *rea
 {
     struct series_walk *walk = job_memory_take(&env->memory, 1, sizeof *walk, WHAT);
 
-    CHECK(!read->only_first || read->lookback_count == 1);
+    CHECK(!read->only_first || read->lookback_count > 0);
     if (walk == NULL)
         return env->memory.refused;
     walk->query = *read->query;

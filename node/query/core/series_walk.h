@@ -9,7 +9,11 @@
  * Shards find a last row only by reading backward, which also reverses the series. So the starts
  * are read first, and kept on a stack. Series come in the order of all their tags.
  *
- * Memory   That of one row_reader.h at a time, and the key and the value of each start.
+ * A counter needs its readings on both sides of the range, as far as counter.h says. Those are read
+ * first too, under a limit for each series that follows what the series need.
+ *
+ * Memory   That of one row_reader.h at a time, and the key and the value of each start. The start
+ *          of a counter usually has COUNTER_RISES levels, and at most twice COUNTER_CHANGES.
  * Errors   Those of row_reader.h. After ERR_BUSY from series_walk_next(), it may be called again.
  * Thread   The job's.
  */
@@ -17,6 +21,7 @@
 #define NODE_QUERY_CORE_SERIES_WALK_H
 
 #include "node/query/core/row_reader.h"
+#include "storage/aggregate/summary.h"
 #include "storage/scan/scan_value.h"
 
 struct series_walk;
@@ -26,7 +31,8 @@ struct series_walk_lookback {
     const char *field;
     const char *marker; /* Its marker field (marker.h), or NULL if markers do not end a value. */
     unsigned type;      /* As in struct row_column. */
-    bool is_counter;    /* Only positive and finite readings count. */
+    bool is_counter;    /* Its start has levels in place of a value. */
+    bool is_after;      /* For a counter: those that follow the range. */
     int64_t oldest_ns;  /* Earlier rows are not searched. */
 };
 
@@ -39,7 +45,7 @@ struct series_walk_read {
     uint32_t field_count, column_count;
     const struct series_walk_lookback *lookbacks;
     uint32_t lookback_count;
-    /* Return only the first row of each series that the only lookback would accept. */
+    /* Return only the first row of each series that the first lookback would accept. */
     bool only_first;
 };
 
@@ -47,6 +53,15 @@ struct series_walk_read {
 struct series_walk_start {
     struct scan_value value; /* It is null if there is none, or if a marker has ended it. */
     int64_t time_ns;
+    const struct counter_level *levels; /* Oldest first. Borrowed until the walk is freed. */
+    uint32_t level_count;
+};
+
+/** The counter of one series. It must not move, since `state` points to `name`. */
+struct series_walk_counter {
+    struct counter state;
+    struct series_walk_start after; /* The caller sets it. */
+    char name[84];                  /* Tags that do not fit are left out. */
 };
 
 enum series_walk_next {
@@ -68,6 +83,10 @@ MUST_CHECK enum err series_walk_next(struct series_walk *walk, struct job_env *e
 /** The starts of the current series, one for each lookback. They are borrowed until the next
  * series, and their texts until the walk is freed. */
 const struct series_walk_start *series_walk_starts(const struct series_walk *walk);
+/** Begin the current series' counter for a call, from the start of lookback number `lookback`. */
+void series_walk_begin_counter(const struct series_walk *walk, uint32_t lookback,
+                               const struct summary_call *call,
+                               struct series_walk_counter *counter);
 /** The key of the current series' group (order_key.h), borrowed until the next series. */
 struct slice series_walk_group(const struct series_walk *walk);
 

@@ -10,8 +10,8 @@
  * stretch takes few of them. A step that is too large or too slow is abandoned and retried with
  * fewer windows. What it has written by then is correct, and is simply written again.
  *
- * With increase(), a change also affects the window of each series' next reading. The SELECT finds
- * those windows, and further steps compute them before the changed ones stop being pending.
+ * With increase(), a change also affects the windows of each series' neighboring readings. The
+ * SELECT finds those, and further steps compute them before the changed ones stop being pending.
  *
  * If a limit of the target rejects rows, their step stays pending, because the limit may be raised.
  * The turn continues with the other windows, and the query reports the error at its end. The same
@@ -62,11 +62,12 @@ static bool has_table(const struct influxql_pin *pin, const char *table)
 static void add_following(struct collect_rollup *rollup, int64_t time_ns)
 {
     struct round *round = CONTAINER_OF(rollup, struct round, compute.rollup);
+    const struct round_query *query = current(round);
+    struct rollup_range window = rollup_windows_around(&query->parsed.windows, time_ns, time_ns);
 
-    if (time_ns >= round->compute.pending.to_ns)
-        rollup_windows_add(
-            &round->compute.following,
-            rollup_windows_around(&current(round)->parsed.windows, time_ns, time_ns));
+    if (time_ns >= round->compute.pending.to_ns ||
+        (time_ns < round->compute.pending.from_ns && window.from_ns >= query->progress.horizon_ns))
+        rollup_windows_add(&round->compute.following, window);
 }
 
 static void lose_window(struct collect_rollup *rollup, int64_t time_ns)
@@ -102,7 +103,7 @@ static enum err begin_step(struct round *round, struct job_env *env)
     compute->rollup =
         (struct collect_rollup){.database = stored->target.data,
                                 .table = named != NULL ? named->text : NULL,
-                                .take_next = compute->is_following ? NULL : add_following,
+                                .take_other = compute->is_following ? NULL : add_following,
                                 .take_lost = has_removed ? lose_window : NULL};
     compute->pin = (struct influxql_pin){.source = stored->source,
                                          .target = stored->target,

@@ -93,8 +93,8 @@ struct round_compute {
     bool is_extended; /* The turn has skipped to older windows. The others are in `limited`. */
     struct rollup_tables chosen;
 
-    /* An increase gives a step to the window of its later reading. So the pending windows of a step
-     * are done only after the *following* ones, which have the next reading of a series. */
+    /* The steps of an increase depend on the readings around them. So the pending windows of a step
+     * are done only after the *following* ones, which have such readings, on either side. */
     struct rollup_range pending;
     struct rollup_windows following;
     bool is_following; /* The current step is for some of those. */

@@ -2,6 +2,7 @@
 import bisect
 import datetime
 import zoneinfo
+from fractions import Fraction
 
 MARKER = "stale"  # In place of a value, a staleness marker.
 BERLIN = zoneinfo.ZoneInfo("Europe/Berlin")
@@ -16,18 +17,29 @@ def within(line, start, end):
     return [value for _, value in line[bisect.bisect(line, (start,)):bisect.bisect(line, (end,))] if value != MARKER]
 
 
+class Reading(Fraction):
+    """A reading of a meter that knows the truth: it is "false", or else "first", "replaced" or "restarted"."""
+
+    def __new__(cls, value, truth):
+        reading = super().__new__(cls, value)
+        reading.truth = truth
+        return reading
+
+
 def steps(series, field, modulus=None):
-    """The step of a counter at each reading."""
+    """What a counter has really counted up to each reading. With a modulus, every fall is a rollover."""
     last, found = None, []
     for time, value in points(series, field):
         if value == MARKER:
             continue
-        step = 0
-        if value > 0 and last is not None:
-            step = value - last
-            if float(value) < 0.9 * float(last):
-                step = step + modulus if modulus and last >= 0.75 * modulus else value
-        last = value if value > 0 else last
+        if modulus:
+            step, last = 0 if last is None else (value - last) % modulus, value
+        elif value.truth == "false":
+            step = 0
+        elif last is None or value.truth != last.truth:
+            step, last = value if last is not None and value.truth == "restarted" else 0, value
+        else:
+            step, last = max(value - last, 0), max(last, value)
         found.append((time, step))
     return found
 

@@ -11,7 +11,7 @@ import pytest
 from harness import SEED, must
 from harness.influxql import Case, send
 from query import plant_model as model
-from query.plant_model import MARKER
+from query.plant_model import MARKER, Reading
 
 MACHINES = [(line, f"m{number}") for line, number in [("a", 1), ("a", 2), ("b", 3), ("b", 4), ("b", 5)]]
 DAYS = 4
@@ -25,18 +25,31 @@ class Plant:
         self.site, self.database, self.start, self.dice = site, database, start, dice
         self.series = {machine: {} for machine in MACHINES}
 
-    def record(self, machine):
-        """The rows of a machine whose meter restarts, jitters and reports false zeros, and whose count rolls over."""
-        dice, kwh, parts, state = self.dice, Fraction(self.dice.randrange(10**6), 10), 60000, "run"
+    def meter(self):
+        """Readings with jitter and dropouts, until the meter restarts or is replaced, if it ever is."""
+        dice, kwh, truth = self.dice, Fraction(self.dice.randrange(10**9, 10**10), 10), "first"
+        for count in itertools.count():
+            chance = dice.random() if truth == "first" and count > 30 else 1
+            if chance < 0.004:
+                kwh, truth = dice.choice([(0, "restarted"), (kwh // 10, "replaced")])
+            elif chance < 0.05:
+                for share in sorted(dice.choices([0, 0, 3, 8, 14], k=dice.randrange(1, 9)), reverse=True):
+                    yield Reading(kwh * share // 15, "false")
+            elif chance < 0.1:
+                yield Reading(kwh - Fraction(3, 10), truth)
+            kwh += Fraction(dice.randrange(30, 90), 10)
+            yield from [Reading(kwh, truth)] * dice.choice([1, 1, 1, 2])
+
+    def record(self, machine, has_counters=True):
+        """The rows of a machine with such a meter, and a count that rolls over."""
+        dice, meter, parts, state = self.dice, self.meter(), 65536 - self.dice.randrange(1, 3000), "run"
         time = self.start + dice.choice([0, 0, 86400])
         gaps = dice.choice([[60, 240], [600, 900, 3600], [600] * 20 + [40000]])
         while time < self.start + DAYS * 86400:
-            chance = dice.random()
-            kwh = Fraction(dice.randrange(30), 10) if chance < 0.02 else kwh + Fraction(dice.randrange(-3, 90), 10)
-            parts = dice.randrange(50) if chance > 0.99 else (parts + dice.randrange(5000)) % 65536
+            kwh, parts = next(meter), (parts + dice.randrange(8, 20)) % 65536
             state = dice.choice(["run", "stop", "", "idle"]) if dice.random() < 0.2 else state
-            row = {"kwh": dice.choice([kwh] * 30 + [0, MARKER]), "parts": parts, "state": state,
-                   "temp": dice.choice([60, 75, 75, 85, 85, 85, 90, MARKER])}
+            row = {"kwh": dice.choice([kwh] * 30 + [MARKER]), "parts": parts} if has_counters else {}
+            row |= {"state": state, "temp": dice.choice([60, 75, 75, 85, 85, 85, 90, MARKER])}
             yield machine, time, {field: value for field, value in row.items() if dice.random() < 0.8}
             time += dice.choice(gaps)
 
@@ -163,7 +176,8 @@ def test_reports_equal_the_model_after_any_history(make_cluster, number, start):
     plant = Plant(site, "plant", start, random.Random(SEED + number))
     rows = sorted((row for machine in MACHINES for row in plant.record(machine)), key=lambda row: row[1])
     late, on_time = rows[::19], [row for at, row in enumerate(rows) if at % 19]
-    for batch in (on_time[:len(on_time) // 2], on_time[len(on_time) // 2:], late, list(plant.record(MACHINES[0]))[::9]):
+    others = list(plant.record(MACHINES[0], has_counters=False))[::9]
+    for batch in (on_time[:len(on_time) // 2], on_time[len(on_time) // 2:], late, others):
         plant.write(batch)
         for check in (check_windows, check_periods, check_periods, check_durations):
             check(plant)

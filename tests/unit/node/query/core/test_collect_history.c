@@ -79,7 +79,25 @@ Test(collect_history, a_new_meter_loses_nothing_even_if_it_began_with_zeros)
     cr_expect_eq(settle(), 0);
     influxql_rig_write("d", "m,id=c v=7 700\nm,id=c v=9 710");
     cr_expect_eq(settle(), 0);
-    influxql_rig_expect(LATEST, "[500,40.0] [500,2.0] [600,0.0],[700,2.0]");
+    influxql_rig_expect(LATEST, "[500,40.0] [500,2.0] [600,0.0],[700,9.0]");
+}
+
+Test(collect_history, a_change_revises_the_windows_that_it_decides)
+{
+    const char *steps = "SELECT i FROM long..h WHERE id = 'c'";
+
+    roll_up(", *");
+    influxql_rig_write("d", "m,id=c v=9000 600\nm,id=c v=9002 700\nm,id=c v=3 800");
+    query_rig_seal(rig);
+    cr_expect_eq(settle(), 0);
+    influxql_rig_expect(steps, "[600,0.0],[700,2.0],[800,3.0]");
+    influxql_rig_write("d", "m,id=c v=4 900\nm,id=c v=9007 1000");
+    query_rig_seal(rig);
+    cr_expect_eq(settle(), 0);
+    influxql_rig_expect(steps, "[600,0.0],[700,2.0],[800,0.0],[900,0.0],[1000,5.0]");
+    influxql_rig_write("d", "m,id=c v=9003 710");
+    cr_expect_eq(settle(), 0);
+    influxql_rig_expect(steps, "[600,0.0],[700,3.0],[800,0.0],[900,0.0],[1000,4.0]");
 }
 
 Test(collect_history, a_meter_may_join_a_group)

@@ -19,10 +19,61 @@ Test(collect_series, an_increase_survives_restarts_jitter_and_false_zeros)
                             "m,id=zero v=100 1\nm,id=zero v=0 11\nm,id=zero v=103 21\n"
                             "m,id=stale v=100 1\nm,id=stale v=-999.25 11\nm,id=stale v=107 21");
     expect("SELECT increase(v) FROM m WHERE time < 30 GROUP BY time(10ns), id",
-           "[0,0.0],[10,-10.0],[20,15.0] [0,0.0],[10,10.0],[20,4.0] [0,0.0],[10,null],[20,7.0] "
+           "[0,0.0],[10,0.0],[20,5.0] [0,0.0],[10,10.0],[20,4.0] [0,0.0],[10,null],[20,7.0] "
            "[0,0.0],[10,0.0],[20,3.0]");
     expect("SELECT increase(v) FROM m", "[0,29.0]");
-    expect("SELECT increase(v) FROM m WHERE time >= 20", "[20,29.0]");
+    expect("SELECT increase(v) FROM m WHERE time >= 20", "[20,19.0]");
+}
+
+Test(collect_series, the_readings_around_the_range_decide_a_fall)
+{
+    influxql_rig_write("d", "m,id=back v=900 1\nm,id=back v=902 2\nm,id=back v=3 3\n"
+                            "m,id=back v=4 4\nm,id=back v=907 5\n"
+                            "m,id=new v=0 2\nm,id=new v=5 3\nm,id=new v=10 4\n"
+                            "m,id=restart v=900 1\nm,id=restart v=902 2\nm,id=restart v=3 3\n"
+                            "m,id=restart v=4 4\nm,id=restart v=6 5");
+    expect("SELECT increase(v) FROM m WHERE time < 4 GROUP BY id", "[0,2.0] [0,5.0] [0,5.0]");
+    expect("SELECT increase(v) FROM m WHERE time = 4 GROUP BY id", "[4,0.0] [4,5.0] [4,1.0]");
+    expect("SELECT increase(v) FROM m WHERE time >= 5 GROUP BY id", "[5,5.0] [5,2.0]");
+    expect("SELECT increase(v) FROM m WHERE time < 6 AND id = 'restart' GROUP BY run(v < 4)",
+           "[1,false,2.0],[3,true,3.0],[4,false,3.0]");
+}
+
+Test(collect_series, a_long_dropout_is_read_to_its_ends)
+{
+    char line[64];
+
+    for (int id = 0; id < 6; id++) {
+        for (int at = 0; at < 4000; at += id % 3 == 1 ? 1 : 100) {
+            bool is_false = id % 3 == 1 && at > 100 && at < 3900;
+
+            (void)snprintf(line, sizeof line, "m,id=%d v=%d %d", id, is_false ? 7 : 900000 + at,
+                           at);
+            influxql_rig_write("d", line);
+        }
+    }
+    expect("SELECT increase(v) FROM m WHERE time < 200 GROUP BY id",
+           "[0,100.0] [0,100.0] [0,100.0] [0,100.0] [0,100.0] [0,100.0]");
+    expect("SELECT increase(v) FROM m WHERE time = 3900 GROUP BY id",
+           "[3900,100.0] [3900,3800.0] [3900,100.0] [3900,100.0] [3900,3800.0] [3900,100.0]");
+}
+
+Test(collect_series, a_refusal_names_the_series_and_spares_other_times)
+{
+    influxql_rig_write("d", "m,id=a v=5000 1\nm,id=a v=5001 2\nm,id=a v=40 3\nm,id=a v=41 4");
+    influxql_rig_expect_error("SELECT increase(v) FROM m",
+                              "of m,id=a cannot tell if the change from 5001 to 40 at 1970-");
+    expect("SELECT increase(v) FROM m WHERE time < 3", "[0,1.0]");
+}
+
+Test(collect_series, a_small_spike_is_corrected_only_within_its_window)
+{
+    influxql_rig_write("d", "m v=979 1\nm v=1000 2\nm v=980 3\nm v=981 4\nm v=982 5\nm v=983 6\n"
+                            "m v=984 7\nm v=985 8\nm v=986 9\nm v=987 10");
+    expect("SELECT increase(v) FROM m WHERE time < 12 GROUP BY time(4ns)",
+           "[0,1.0],[4,4.0],[8,3.0]");
+    influxql_rig_expect_error("SELECT increase(v) FROM m WHERE time < 12 GROUP BY time(3ns)",
+                              "from 979 to 1000");
 }
 
 Test(collect_series, a_fall_from_near_the_modulus_is_a_rollover)
@@ -45,7 +96,7 @@ Test(collect_series, an_increase_is_exact)
     influxql_rig_write("d", "m i=9007199254740993i,u=100u,f=13000.1 1\n"
                             "m i=9007199254740996i,u=99u,f=13000.3 2\n"
                             "over v=1u 1\nover v=18446744073709551615u 2");
-    expect("SELECT increase(i), increase(u), increase(f) FROM m", "[0,3,-1,0.2]");
+    expect("SELECT increase(i), increase(u), increase(f) FROM m", "[0,3,0,0.2]");
     expect("SELECT increase(v) / 9223372036854775808.0 FROM over", "[0,2.0]");
 }
 

@@ -883,7 +883,7 @@ static const char *const queries[][3] = {
     {"SELECT max(s) AS m %s FROM (SELECT sum(v) AS s FROM u GROUP BY time(1h), host) GROUP BY "
      "time(12h) fill(none)",
      "INTO long..:MEASUREMENT", "SELECT m FROM long..u"},
-    {"SELECT increase(v) AS i %s FROM t GROUP BY time(5h), host fill(none)",
+    {"SELECT increase(k) AS i %s FROM t GROUP BY time(5h), host fill(none)",
      "INTO long..:MEASUREMENT", "SELECT i FROM long..t GROUP BY host"},
 };
 
@@ -892,6 +892,17 @@ struct history {
     uint32_t epoch; /* Of the round that runs. */
     unsigned depth; /* Rounds that this one has interrupted. */
 };
+
+/* The counter `k` jitters for two days, and then restarts. */
+static void put_with_counter(const char *series, int value, int64_t time_s)
+{
+    int hour = (int)(time_s - START_S) / 3600 - 47;
+    int k = 10 * hour + (hour > 0 ? 0 : 1000000 - (value % 4 == 0) * 25);
+    char line[128];
+
+    (void)snprintf(line, sizeof line, "%s v=%di,k=%di %" PRId64, series, value, k, time_s * S_NS);
+    query_rig_write(rig, "raw", slice_from_text(line));
+}
 
 static void change_rows(uint64_t *seed)
 {
@@ -910,7 +921,7 @@ static void change_rows(uint64_t *seed)
                       table, conditions[seed_below(seed, 5)], time_s,
                       time_s + 1 + (int64_t)seed_below(seed, DAY_S));
     else
-        put(series, (int64_t)seed_below(seed, 100), time_s);
+        put_with_counter(series, (int)seed_below(seed, 100), time_s);
 }
 
 static void run_troubled(struct history *history);

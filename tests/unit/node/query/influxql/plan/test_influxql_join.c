@@ -12,7 +12,7 @@ static void open_rig(void)
 TestSuite(influxql_join, .init = open_rig, .fini = influxql_rig_close);
 
 /* The table `one` has the rows of `x` and of `y`. Each lacks a group, and some windows. */
-static void write_pairs(void)
+static void write_pairs(bool are_counters)
 {
     for (unsigned i = 0; i < 300; i++) {
         bool is_y = rand_mix(i) % 2;
@@ -20,7 +20,8 @@ static void write_pairs(void)
         char row[64], lines[160];
 
         (void)snprintf(row, sizeof row, ",k=%u %s=%u%s %u", i % 3 + is_y, is_y ? "b" : "a",
-                       (unsigned)(rand_mix(i + 999) % 20), is_y ? "i" : ".5", time);
+                       are_counters ? i : (unsigned)(rand_mix(i + 999) % 20), is_y ? "i" : ".5",
+                       time);
         (void)snprintf(lines, sizeof lines, "%s%s\none%s\n", is_y ? "y" : "x", row, row);
         influxql_rig_write("d", lines);
         if (i == 200)
@@ -30,9 +31,20 @@ static void write_pairs(void)
 
 Test(influxql_join, two_tables_give_what_one_table_with_both_fields_gives)
 {
-    static const char *const functions[] = {
-        "count",  "sum",    "mean", "min",      "max",      "first",     "last",
-        "spread", "median", "mode", "integral", "increase", "last_time", "time_weighted_mean"};
+    static const char *const functions[] = {"count",
+                                            "sum",
+                                            "mean",
+                                            "min",
+                                            "max",
+                                            "first",
+                                            "last",
+                                            "spread",
+                                            "median",
+                                            "mode",
+                                            "integral",
+                                            "last_time",
+                                            "time_weighted_mean",
+                                            "increase"};
     static const char *const clauses[] = {
         "GROUP BY k",
         "GROUP BY time(100ns), k fill(none)",
@@ -48,8 +60,10 @@ Test(influxql_join, two_tables_give_what_one_table_with_both_fields_gives)
         {"(SELECT a FROM x GROUP BY k), (SELECT b FROM y GROUP BY k)",
          "(SELECT a, b FROM one GROUP BY k)"}};
 
-    write_pairs();
+    write_pairs(false);
     for (size_t i = 0; i < sizeof functions / sizeof *functions; i++) {
+        if (strcmp(functions[i], "increase") == 0)
+            write_pairs(true);
         for (size_t k = 0; k < sizeof clauses / sizeof *clauses; k++) {
             const char *found[2], *name = functions[i];
             bool needs_table = !strcmp(name, "time_weighted_mean") || !strcmp(name, "increase") ||

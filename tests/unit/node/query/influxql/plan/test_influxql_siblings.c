@@ -13,10 +13,11 @@ static void open_rig(void)
 TestSuite(influxql_siblings, .init = open_rig, .fini = influxql_rig_close);
 
 /* The table `split` has each value in one of three fields, and `whole` has all in one. */
-static void write_pairs(void)
+static void write_pairs(bool are_counters)
 {
     for (unsigned i = 0; i < 240; i++) {
-        unsigned kind = (unsigned)(rand_mix(i) % 3), value = (unsigned)(rand_mix(i + 999) % 20);
+        unsigned kind = (unsigned)(rand_mix(i) % 3),
+                 value = are_counters ? i : (unsigned)(rand_mix(i + 999) % 20);
         unsigned time = 4 * i + (i > 100 ? 40 : 0);
         char field[32], lines[128];
 
@@ -50,7 +51,6 @@ Test(influxql_siblings, every_function_sees_the_values_of_the_siblings)
                                             "first(v)",
                                             "last(v), k",
                                             "spread(v)",
-                                            "increase(v)",
                                             "median(v)",
                                             "mode(v)",
                                             "percentile(v, 90)",
@@ -64,7 +64,7 @@ Test(influxql_siblings, every_function_sees_the_values_of_the_siblings)
         "GROUP BY k", "WHERE time >= 300 AND time < 600 GROUP BY time(25ns), k",
         "WHERE time >= 410 AND time < 700 GROUP BY time(10ns), k fill(previous, 1s)"};
 
-    write_pairs();
+    write_pairs(false);
     for (size_t i = 0; i < sizeof functions / sizeof *functions; i++) {
         char select[64];
 
@@ -78,6 +78,9 @@ Test(influxql_siblings, every_function_sees_the_values_of_the_siblings)
     compare_tables("SELECT n FROM", "WHERE v > 9 AND (v != 12.5 OR n < v * v)");
     compare_tables("SELECT sum(x) FROM (SELECT v AS x FROM", ")");
     compare_tables("SELECT sum(v) FROM (SELECT * FROM", ") WHERE v > 3");
+    write_pairs(true);
+    for (size_t k = 0; k < sizeof clauses / sizeof *clauses; k++)
+        compare_tables("SELECT increase(v) FROM", clauses[k]);
 }
 
 Test(influxql_siblings, a_statement_can_still_read_the_stored_fields)
