@@ -12,6 +12,7 @@
 #include "client/uplink/target/http/target_http.h"
 #include "client/uplink/target/target_site.h"
 #include "client/uplink/uplink_report.h"
+#include "client/uplink/uplink_watermark.h"
 #include "storage/base/backoff.h"
 #include "storage/base/dead_letter_key.h"
 #include "storage/base/log_line.h"
@@ -70,6 +71,7 @@ struct gateway_uplink {
     uint64_t audit_ns, audit_pause_ms;
     struct trouble site_trouble, target_trouble;
     struct uplink_report report;
+    struct uplink_watermark watermark;
     uint64_t tick_ns, policy_ns, report_ns;
     uint64_t destination_ns; /* When to store the destination; UINT64_MAX once that is done. */
     uint64_t failing_ns;     /* Since when the target has failed under this lease, or 0. */
@@ -254,7 +256,7 @@ static void start_audit(struct gateway_uplink *uplink, const struct uplink_statu
 {
     struct uplink_source *source = &uplink->site.source;
     const char *why = status->doubt == UPLINK_DOUBT_AGE
-                          ? "as every week"
+                          ? "as every week and after it has lost rows"
                           : "because it was replaced, restored, recovered or reconfigured";
 
     (void)snprintf(uplink->verified, sizeof uplink->verified, "verifying the center, %s", why);
@@ -387,6 +389,8 @@ static void report_to_center(struct gateway_uplink *uplink, bool can_read_site)
         return;
     if (can_read_site)
         (void)client_status(uplink->site.m, false, &status);
+    uplink_site_note_level(&uplink->site,
+                           (uint32_t)json_integer_value(json_object_get(status, "level")));
     if (uplink_report_next(&uplink->report, uplink->config, uplink->site.storage.text, status,
                            clk_now_ns() / MS(1), &report) &&
         !report.failed)
@@ -409,6 +413,44 @@ static void store_destination(struct gateway_uplink *uplink)
     uplink->destination_ns = clk_now_ns() + MS(UPLINK_REPORT_POLL_MS);
 }
 
+/* Below LEVEL_WATERMARKS, which came with the journals, the site has none to pass on. */
+static void read_watermarks(struct gateway_uplink *uplink)
+{
+    struct uplink_source *source = &uplink->site.source;
+    struct bytes request = {0}, list = {0};
+    enum err err = ERR_OK;
+
+    if (source->has_journals) {
+        fleet_wire_put_watermarks_request(slice_from_text(source->storage), &request);
+        err = client_order(uplink->site.m, FRAME_FLEET, &request, &list);
+    }
+    if (err == ERR_OK)
+        err = uplink_watermark_take_list(&uplink->watermark, bytes_text(&list),
+                                         &uplink->target->state.tag,
+                                         source->ops->clock(source).site_ns);
+    if (err != ERR_OK) {
+        uplink->watermark.paid_ms = clk_now_ns() / MS(1) + UPLINK_REPORT_POLL_MS;
+        log_every(REPEAT_LOG_MS, LOG_WARN, "uplink=%s cannot pass on watermarks: %s", uplink->name,
+                  err_detail());
+    }
+    bytes_fini(&list);
+}
+
+static void send_watermark(struct gateway_uplink *uplink, const struct uplink_status *status)
+{
+    struct uplink_watermark_state state = {status->progress, status->rows, status->has_sources,
+                                           uplink->config->every_ns, clk_now_ns() / MS(1)};
+    struct bytes progress = {0};
+
+    if (!target_site_takes_reports(uplink->target))
+        return;
+    if (uplink_watermark_next(&uplink->watermark, &state, &progress) && !progress.failed)
+        target_site_progress(uplink->target, bytes_text(&progress));
+    bytes_fini(&progress);
+    if (uplink_watermark_needs_list(&uplink->watermark, &state))
+        read_watermarks(uplink);
+}
+
 /* Each claim is a contact, so the center would see no fault in an uplink that fails right after
  * it. After a brief claim, the next one therefore begins with a report. */
 static void begin_reports(struct gateway_uplink *uplink)
@@ -416,6 +458,8 @@ static void begin_reports(struct gateway_uplink *uplink)
     uplink->destination_ns = 0;
     store_destination(uplink);
     uplink_report_reset(&uplink->report);
+    uplink_watermark_reset(&uplink->watermark);
+    send_watermark(uplink, &(struct uplink_status){0});
     uplink->report_ns = clk_now_ns() + (uplink->was_brief ? 0 : MS(FIRST_REPORT_MS));
     report_to_center(uplink, true);
 }
@@ -431,6 +475,7 @@ static void tick(struct gateway_uplink *uplink)
     watch_target(uplink, &status);
     tend_audit(uplink, &status);
     publish(uplink, &status);
+    send_watermark(uplink, &status);
     if (uplink->target->state.claimed)
         store_destination(uplink);
     report_to_center(uplink, status.site_error.code != ERR_TIMEOUT);
@@ -603,6 +648,7 @@ enum err gateway_uplink_check(const struct uplink_config *config)
 static void free_uplink(struct gateway_uplink *uplink)
 {
     target_free(uplink->target);
+    uplink_watermark_reset(&uplink->watermark);
     pthread_cond_destroy(&uplink->changed);
     pthread_mutex_destroy(&uplink->mutex);
     free(uplink);

@@ -97,6 +97,8 @@ const char *session_why(const struct session *session);
 bool session_was_denied(const struct session *session);
 /** The feature level of the site, as the node reported it in its last handshake. */
 uint32_t session_site_level(const struct session *session);
+/** The highest level that the node supports, likewise. */
+uint32_t session_node_level(const struct session *session);
 /** The node's clock, as it was read on this connection. NULL: the node takes no FRAME_COMMAND. */
 struct write_deadline *session_clock(struct session *session);
 /** The era of the site, as the node said in its last greeting. */

@@ -94,6 +94,10 @@ static void take_batch(struct field_query *query, int count, field_query_cb take
     for (int i = 0; i < query->tag_count; i++)
         query->tag_cells[i] =
             cells_bind(remote, cells_find(remote, query->tags[i]->name, 1, first));
+    query->series_count = query->ends != NULL ? first - 1 : 0;
+    query->series_cells = palloc((size_t)query->series_count * sizeof *query->series_cells);
+    for (int i = 0; i < query->series_count; i++)
+        query->series_cells[i] = cells_bind(remote, 1 + i);
     for (int i = 0; i < count; i++)
         columns[i] = cells_bind(remote, first + i);
     take(query, &times, columns);
@@ -139,4 +143,18 @@ Datum field_query_tags(const struct field_query *query, int64 row)
     }
     return PointerGetDatum(
         construct_md_array(values, nulls, 1, &count, &first, TEXTOID, -1, false, TYPALIGN_INT));
+}
+
+List *field_query_series(const struct field_query *query, int64 row)
+{
+    struct ArrowSchema *const *columns = query->source->remote->schema.children;
+    List *tags = NIL;
+
+    for (int i = 0; i < query->series_count; i++) {
+        const char *name = columns[1 + i]->name;
+
+        tags = lappend(tags, text_to_cstring(strings_from_utf8(name, (int)strlen(name))));
+        tags = lappend(tags, cells_string(&query->series_cells[i], row));
+    }
+    return tags;
 }

@@ -17,14 +17,19 @@
 
 enum { FIELD_QUERY_ARGUMENTS = 4 };
 
+struct site_ends;
+
 struct field_query {
     struct source *source;
     const struct column *field;
     ReturnSetInfo *result;
+    const struct site_ends *ends; /* The caller may set it for its callbacks. */
 
     /* The other members are private. */
     const struct column **tags;
     int tag_count;
+    int series_count; /* The columns of the current batch that are tags, from column 1 on. */
+    struct cells *series_cells;
     struct cells *tag_cells;     /* Those of the current batch. */
     StringInfoData from, params; /* The statement from FROM to its time range, and parameters. */
 };
@@ -44,5 +49,9 @@ void field_query_run(struct field_query *query, const char *columns, int count, 
 
 /** The tags of a row of the current batch, as an array of text. A missing tag is null. */
 Datum field_query_tags(const struct field_query *query, int64 row);
+
+/** All tags of a row of the current batch, even those that the foreign table lacks, as names and
+ * values in turn. This needs `ends`. */
+List *field_query_series(const struct field_query *query, int64 row);
 
 #endif

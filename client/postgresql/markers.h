@@ -3,6 +3,9 @@
  *
  * A foreign table shows a marker as null, just like a row that lacks the field. Only the marker
  * ends the previous value, so `held` reads markers apart, with InfluxQL's function `stale`.
+ *
+ * At a center, the watermark of a series counts as a marker too (site_ends.h). So does the moment
+ * after each later reading, which therefore does not hold.
  */
 #ifndef CLIENT_POSTGRESQL_MARKERS_H
 #define CLIENT_POSTGRESQL_MARKERS_H

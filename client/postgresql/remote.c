@@ -92,6 +92,7 @@ void remote_start_several(struct remote *remote, const char *text, const char *p
     code = millrace_influxql(remote->client, text, &options, &remote->cursor);
     if (code != MILLRACE_OK)
         fail(remote, code);
+    remote->level = millrace_feature_level(remote->client);
     remote->results_left = count;
     remote_next_result(remote);
 }

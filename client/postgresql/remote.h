@@ -15,6 +15,7 @@ struct remote {
     struct ArrowSchema schema; /* Valid from remote_start() until remote_stop(). */
     struct ArrowArray batch;   /* Valid from remote_next() until the next call. */
     bool reports_warnings;     /* The caller sets it to get the node's warnings as SQL warnings. */
+    uint32 level;              /* The site's feature level, as of the last statement. */
     const char *policy; /* The caller sets it to read this retention policy of the database. */
 
     /* The other members are private. */

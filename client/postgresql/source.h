@@ -15,7 +15,8 @@
 struct source {
     const struct table *table;
     struct remote *remote;
-    List *fields; /* The names of all fields, including those that the foreign table lacks. */
+    const char *policy; /* The retention policy that scans read; NULL if there is none. */
+    List *fields;       /* The names of all fields, including those that the foreign table lacks. */
     bool has_tested_tag; /* tag_test.h sets it once statements may name values of any row. */
 
     /* The other members are private. The sets hold attribute numbers. */

@@ -28,6 +28,7 @@ enum { UPLINK_RECORD_VERSION = 1 };
 struct uplink_guard {
     int64_t end_ns;                       /* Exclusive; INT64_MIN if nothing is guarded. */
     int64_t repair_from_ns, repair_to_ns; /* Exempted by an operator; the end is exclusive. */
+    bool is_quiet; /* Values that differ are not reported as refused. This is not stored. */
 };
 
 static inline bool uplink_record_is_guarded(const struct uplink_guard *guard, int64_t time_ns)

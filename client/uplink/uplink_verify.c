@@ -249,7 +249,9 @@ static enum err report(struct run *run, const struct uplink_difference *hour)
     enum err err;
 
     run->totals.hours[hour->verdict]++;
-    if (open->table != NULL && open->to_ns == hour->from_ns && open->verdict == hour->verdict) {
+    if (open->table != NULL && open->to_ns == hour->from_ns && open->verdict == hour->verdict &&
+        (!run->verify->splits_missing ||
+         (open->center_values == 0) == (hour->center_values == 0))) {
         open->to_ns = hour->to_ns;
         open->site_values += hour->site_values;
         open->center_values += hour->center_values;

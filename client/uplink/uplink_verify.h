@@ -50,6 +50,7 @@ struct uplink_verify {
     int64_t from_ns, to_ns; /* As in a query: INT64_MIN and INT64_MAX mean no bound. */
     /* The approximate number of values that one query hashes; 0 for 20 million. */
     uint64_t step_values;
+    bool splits_missing; /* Hours without any value at the center are not joined with others. */
     const atomic_bool *cancel; /* Checked between requests. It may be NULL. */
     /* Called for each difference, ordered by table and then by time. An error ends the
      * verification. */

@@ -43,6 +43,14 @@ bool receipts_have(const struct bytes *receipts, const struct seal_receipt *rece
     return receipt->index <= last.index && receipt->time_ns <= last.time_ns;
 }
 
+struct seal_receipt receipts_find(const struct bytes *receipts, uint64_t source)
+{
+    size_t at;
+
+    return find(receipts, source, &at) ? receipt_at(receipts->data, at)
+                                       : (struct seal_receipt){.source = source};
+}
+
 static void forget_earliest(struct bytes *receipts)
 {
     size_t at = 0;

@@ -1,11 +1,37 @@
 /*
  * What a center reads of its fleet. The same bytes are a site's report, a node's contacts and the
- * stored record. Whatever a site has sent, the page that lists it is valid JSON.
+ * stored record, and also the stored watermarks and those of a site. Whatever a site has sent, the
+ * page that lists it is valid JSON.
  */
 #include "node/site/fleet/fleet_view.h"
+#include "node/site/fleet/fleet_watermarks.h"
 #include "storage/base/check.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
+
+static void read_watermarks(struct slice bytes, const struct registry *registry)
+{
+    struct fleet_contact contact = {.id = 1, .nonce = 2, .has_progress = true, .progress = bytes};
+    struct watermarks_end end = WATERMARKS_NO_END;
+    struct fleet_watermarks table = {0};
+    struct watermarks *index;
+    struct bytes list = {0};
+
+    if (fleet_watermarks_start(&table, bytes, 1) != ERR_OK)
+        CHECK(table.count == 0);
+    CHECK(fleet_watermarks_follow(&table, registry, &(struct schema_map){0}) == ERR_OK);
+    fleet_watermarks_note(&table, &contact, 2, 1000);
+    fleet_watermarks_put(&table, (struct slice){"", 0}, 4096, &list);
+    CHECK(list.size <= 4096);
+    CHECK(watermarks_new(bytes_text(&list), &index) == ERR_OK);
+    watermarks_unref(index);
+    if (watermarks_new(bytes, &index) == ERR_OK) {
+        watermarks_find(index, "fleet", &(struct tag){{"site", 4}, {"north", 5}}, 1, &end);
+        watermarks_unref(index);
+    }
+    fleet_watermarks_fini(&table);
+    bytes_fini(&list);
+}
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
@@ -19,6 +45,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     struct bytes out = {0};
     json_t *json;
 
+    read_watermarks(bytes, &(struct registry){.entries = &entry, .count = 1});
     if (fleet_table_start(&table, bytes, 1) != ERR_OK)
         CHECK(table.count == 0);
     CHECK(fleet_table_follow(&table, &(struct registry){.entries = &entry, .count = 1},

@@ -28,6 +28,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         return 0;
     (void)uplink_plan_split(&spans, time_ns, NS_PER_S);
     uplink_spans_rewind(&spans, time_ns / 3, time_ns / 2);
+    uplink_spans_repeat(&spans, (struct uplink_range){time_ns / 4, time_ns, 1, false}, size % 8);
     (void)uplink_plan_join(&spans, time_ns, NS_PER_S);
     CHECK(uplink_spans_write(&spans, &mark, &state) == ERR_OK);
     CHECK(state.size <= MARK_STATE_MAX);

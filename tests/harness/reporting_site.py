@@ -8,7 +8,7 @@ from . import frames
 from .mqtt import as_bytes, varint
 from .waiting import COMMAND_PAUSE, TIMEOUT, wait_until
 
-REGISTRY, FLEET, SITE_REPORT, CONTACTS = 128, 202, 204, 206
+REGISTRY, FLEET, SITE_REPORT, PROGRESS, CONTACTS = 128, 202, 204, 205, 206
 
 
 def string(text):
@@ -47,10 +47,13 @@ class ReportingSite:
         source = b"".join(map(string, texts)) + b"".join(map(varint, [number, 0, 1, number] + [0] * 7)) + b"\0\0"
         return self.call(frames.frame(REGISTRY, 2, b"\3" + source + b"\0"))
 
-    def send(self, payload):
+    def send(self, payload, frame=SITE_REPORT):
         """Send a report. Returns the error, if it is refused."""
-        kind, error = self.call(frames.frame(SITE_REPORT, 3, payload) + frames.frame(frames.PING, 4))
+        kind, error = self.call(frames.frame(frame, 3, payload) + frames.frame(frames.PING, 4))
         return self.call(b"") and error if kind == frames.ERROR else None
+
+    def send_watermark(self, time_ms):
+        assert self.send(varint(time_ms), PROGRESS) is None
 
     def list_fleet(self):
         return self.call(frames.frame(FLEET, 5, struct.pack("<Q", 0)))

@@ -11,6 +11,7 @@ site=NAME. Commands go through admin sockets, so they need no credentials.
 """
 import json
 import re
+import urllib.parse
 
 from .modbus import Gateway
 from .programs import must, wait_success
@@ -79,6 +80,9 @@ class Center(End):
     def ports(self):
         return [node.native for node in self.cluster.nodes]
 
+    def sources(self):
+        return json.loads(self.run("uplink", "status", "--json").stdout).get("sources", [])
+
     def admit(self, name, token_file):
         """Create a client that is bound to site=NAME. Returns the keys of an uplink that uses it."""
         self.admin("role", "set", name, "writer", "--db", self.database, "--tag", f"site={name}")
@@ -143,3 +147,19 @@ class Site(End):
 
     def delete(self, *options):
         must(self.run("delete", "--db", self.database, "--yes", *options))
+
+
+def watermarks(center):
+    """The rows of SHOW WATERMARKS by their tags, with times in nanoseconds; {} while the center does not respond."""
+    node = next(node for node in center.cluster.nodes if node.is_up())
+    status, body = node.post("/query?" + urllib.parse.urlencode({"epoch": "ns", "q": "SHOW WATERMARKS"}), b"")
+    series = json.loads(body)["results"][0]["series"][0] if status == 200 else {}
+    return {row[2]: dict(zip(series["columns"], row)) for row in series.get("values", [])}
+
+
+def wait_watermark(center, tags, at_least_ns):
+    def reached():
+        shown = watermarks(center).get(tags, {})
+        return shown.get("state") != "estimated" and (shown.get("watermark") or 0) >= at_least_ns and shown["watermark"]
+
+    return wait_until(reached, lambda: watermarks(center))

@@ -34,7 +34,8 @@ static enum command_kind kind_of_delete(struct slice payload)
 {
     struct message_delete message;
 
-    return message_get_delete(payload.data, payload.size, &message) == ERR_OK && message.is_removal
+    return message_get_delete(payload.data, payload.size, &message) == ERR_OK &&
+                   (message.is_removal || message.receipt.source != 0)
                ? COMMAND_IDEMPOTENT
                : COMMAND_ONCE;
 }

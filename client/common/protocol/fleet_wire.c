@@ -1,5 +1,6 @@
 #include "client/common/protocol/fleet_wire.h"
 
+#include "client/common/protocol/watermarks.h"
 #include "storage/base/check.h"
 
 enum {
@@ -7,6 +8,8 @@ enum {
     IS_ACKNOWLEDGED = 2,
     HEAD_SIZE_MAX = 1 + FLEET_WORD_MAX + 5 + 1, /* The version and the two counts. */
     REPORT_SIZE_MAX = 2 * 10 + FLEET_SUMMARY_MAX,
+    PROGRESS_SIZE_MAX = 10 + WATERMARKS_UPSTREAM_MAX,
+    HAS_PROGRESS = 4, /* Added to enum fleet_reporting. */
 };
 
 static void put_text(struct bytes *out, struct slice text, size_t size_max)
@@ -107,6 +110,42 @@ enum err fleet_wire_get_summary(struct slice bytes, struct fleet_summary *ret)
     return ERR_OK;
 }
 
+/* ---- Watermarks ---------------------------------------------------------------------------- */
+
+void fleet_wire_put_progress(const struct fleet_progress *progress, struct bytes *out)
+{
+    put_number(out, progress->watermark_ms);
+    bytes_put(out, progress->upstream.data, progress->upstream.size);
+}
+
+enum err fleet_wire_get_progress(struct slice bytes, struct fleet_progress *ret)
+{
+    struct reader reader = reader_on(bytes.data, bytes.size);
+    struct fleet_progress progress = {.watermark_ms = take_number(&reader, WATERMARKS_MS_MAX)};
+
+    progress.upstream = (struct slice){(const char *)reader.at, reader_left(&reader)};
+    if (reader.bad || !watermarks_are_valid(progress.upstream))
+        return err_set(ERR_INVALID, "a site's watermarks of %zu bytes are malformed", bytes.size);
+    *ret = progress;
+    return ERR_OK;
+}
+
+/* It begins like a request for the page after the highest ID. */
+void fleet_wire_put_watermarks_request(struct slice storage, struct bytes *out)
+{
+    bytes_put_u64(out, UINT64_MAX);
+    bytes_put_slice(out, storage);
+}
+
+bool fleet_wire_get_watermarks_request(struct slice bytes, struct slice *ret_storage)
+{
+    struct reader reader = reader_on(bytes.data, bytes.size);
+    uint64_t after = reader_u64(&reader);
+
+    *ret_storage = reader_slice(&reader, NAME_SIZE_MAX);
+    return after == UINT64_MAX && reader_done(&reader);
+}
+
 /* ---- Reports and contacts ------------------------------------------------------------------ */
 
 void fleet_wire_put_report(const struct fleet_report *report, struct bytes *out)
@@ -140,7 +179,9 @@ void fleet_wire_put_contact(const struct fleet_contact *contact, struct bytes *o
     bytes_put_u64(out, contact->nonce);
     bytes_put_varint(out, contact->quiet_s);
     put_text(out, contact->release, FLEET_WORD_MAX);
-    bytes_put_u8(out, (uint8_t)contact->reporting);
+    bytes_put_u8(out, (uint8_t)(contact->reporting | (contact->has_progress ? HAS_PROGRESS : 0)));
+    if (contact->has_progress)
+        bytes_put_slice(out, contact->progress);
     if (contact->reporting != FLEET_REPORTED)
         return;
     fleet_wire_put_report(&contact->report, &report);
@@ -158,6 +199,11 @@ enum err fleet_wire_get_contact(struct reader *reader, struct fleet_contact *ret
     ret->quiet_s = (uint32_t)take_number(reader, UINT32_MAX);
     ret->release = reader_slice(reader, FLEET_WORD_MAX);
     reporting = reader_u8(reader);
+    ret->has_progress = (reporting & HAS_PROGRESS) != 0;
+    if (ret->has_progress) {
+        reporting -= HAS_PROGRESS;
+        ret->progress = reader_slice(reader, PROGRESS_SIZE_MAX);
+    }
     if (reader->bad || reporting > FLEET_REPORTED)
         return err_set(ERR_INVALID, "a list of uplinks in contact is malformed");
     ret->reporting = (enum fleet_reporting)reporting;

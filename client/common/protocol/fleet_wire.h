@@ -5,6 +5,7 @@
  *
  * A report names no site. It belongs to the source (registry.h) that its connection has claimed.
  * It has the uplink's lag, and a *summary* of the site's version and problems if that has changed.
+ * PROGRESS takes the same way, and has the uplink's watermark (watermarks.h).
  *
  * BYTES    See "Fleet" in docs/internals/protocol.md.
  * Memory   Decoded structures borrow from the bytes. Their texts are bounded, but not checked.
@@ -56,6 +57,20 @@ void fleet_wire_put_report(const struct fleet_report *report, struct bytes *out)
 /** Decode a report, and check its summary. ERR_INVALID. */
 MUST_CHECK enum err fleet_wire_get_report(struct slice bytes, struct fleet_report *ret);
 
+struct fleet_progress {
+    int64_t watermark_ms;  /* 0: it has none yet, and the center keeps what it has. */
+    struct slice upstream; /* As in struct watermarks_source. */
+};
+
+void fleet_wire_put_progress(const struct fleet_progress *progress, struct bytes *out);
+/** ERR_INVALID. */
+MUST_CHECK enum err fleet_wire_get_progress(struct slice bytes, struct fleet_progress *ret);
+
+/** Append a FLEET request for the watermarks of a database, or of all if `storage` is empty. */
+void fleet_wire_put_watermarks_request(struct slice storage, struct bytes *out);
+/** Returns false if a FLEET request is of another kind. */
+bool fleet_wire_get_watermarks_request(struct slice bytes, struct slice *ret_storage);
+
 /* These numbers are sent. A node of 0.14.0 may also send 0, for a gateway that never reports. */
 enum fleet_reporting { FLEET_NOT_YET = 1, FLEET_REPORTED = 2 };
 
@@ -66,6 +81,8 @@ struct fleet_contact {
     struct slice release; /* That of the gateway. */
     enum fleet_reporting reporting;
     struct fleet_report report; /* Zeroed unless FLEET_REPORTED. */
+    bool has_progress;          /* The connection has sent PROGRESS. From LEVEL_WATERMARKS on. */
+    struct slice progress;      /* The payload of the latest; empty if the leader has it. */
 };
 
 /** The payload of CONTACTS is any number of these. */

@@ -162,9 +162,10 @@ enum frame_type {
     FRAME_BACKUP = 192,    /* for the audit trail: the destination of a backup that begins */
     FRAME_BACKUP_OK = 193, /* empty */
 
-    FRAME_FLEET = 202,       /* a service call: u64, the ID after which the page begins */
-    FRAME_FLEET_OK = 203,    /* a page of the sites that send to this one, as JSON */
+    FRAME_FLEET = 202,       /* a service call: a page of sites, or watermarks (fleet_wire.h) */
+    FRAME_FLEET_OK = 203,    /* that page as JSON, or a list of watermarks */
     FRAME_SITE_REPORT = 204, /* an uplink's report on its site (fleet_wire.h); no response */
+    FRAME_PROGRESS = 205,    /* an uplink's watermark (fleet_wire.h); no response */
     FRAME_CONTACTS = 206,    /* Peers, a service call: the connected uplinks (fleet_wire.h) */
     FRAME_CONTACTS_OK = 207, /* u64: changes when the leader needs their reports again */
 

@@ -281,18 +281,39 @@ enum err message_get_lookup(const void *bytes, size_t size, struct message_decla
 #define DELETE_FENCED  UINT32_C(0x80000000)
 #define DELETE_LOCAL   UINT32_C(0x40000000)
 #define DELETE_REMOVAL UINT32_C(0x20000000)
+#define DELETE_RECEIPT UINT32_C(0x10000000)
 
 void message_put_delete(const struct message_delete *message, struct bytes *out)
 {
     bytes_put_u32(out, message->shard | (message->fence.producer != 0 ? DELETE_FENCED : 0) |
                            (message->is_local ? DELETE_LOCAL : 0) |
-                           (message->is_removal ? DELETE_REMOVAL : 0));
+                           (message->is_removal ? DELETE_REMOVAL : 0) |
+                           (message->receipt.source != 0 ? DELETE_RECEIPT : 0));
     if (message->fence.producer != 0) {
         bytes_put_u64(out, message->fence.producer);
         bytes_put_u32(out, message->fence.epoch);
         bytes_put_u64(out, message->fence.sequence);
     }
-    bytes_put(out, message->tombstone.data, message->tombstone.size);
+    if (message->receipt.source == 0) {
+        bytes_put(out, message->tombstone.data, message->tombstone.size);
+        return;
+    }
+    bytes_put_u64(out, message->receipt.source);
+    bytes_put_u64(out, message->receipt.index);
+    bytes_put_u64(out, (uint64_t)message->receipt.time_ns);
+}
+
+static enum err get_receipt(struct reader *reader, size_t size, struct message_delete *message)
+{
+    message->shard -= DELETE_RECEIPT;
+    message->tombstone = (struct slice){"", 0};
+    message->receipt.source = reader_u64(reader);
+    message->receipt.index = reader_u64(reader);
+    message->receipt.time_ns = (int64_t)reader_u64(reader);
+    if (!reader_done(reader) || message->receipt.source == 0 || message->fence.producer == 0 ||
+        message->is_local || message->is_removal)
+        return message_malformed("DELETE", size);
+    return ERR_OK;
 }
 
 static enum err check_removal(const struct message_delete *message)
@@ -326,6 +347,9 @@ enum err message_get_delete(const void *bytes, size_t size, struct message_delet
     }
     if (r.bad)
         return message_malformed("DELETE", size);
+    ret->receipt = (struct message_receipt){0};
+    if (ret->shard & DELETE_RECEIPT)
+        return get_receipt(&r, size, ret);
     ret->tombstone = (struct slice){(const char *)r.at, reader_left(&r)};
     return ret->is_removal ? check_removal(ret) : keyed_rows_get(ret->tombstone, &tombstone, &r);
 }

@@ -16,11 +16,12 @@ struct uplink_audit {
     struct thread thread;
     atomic_bool cancel;
     atomic_bool done;
-    bool has_token; /* Copied from the status at the start. */
+    struct uplink_tables known; /* Copied from the status at the start. */
 
     /* Until `done` is set, only the audit's thread uses the remaining members. */
     struct uplink_audit_result result;
     struct uplink_range ranges[RANGES_MAX];
+    bool has_changes; /* The center differs from the site's values outside of the ranges. */
 };
 
 static int compare_ranges(const void *a, const void *b)
@@ -31,7 +32,8 @@ static int compare_ranges(const void *a, const void *b)
     return (left > right) - (left < right);
 }
 
-/* Sort the ranges, and join those that are at most `gap_ns` apart. */
+/* Sort the ranges, and join those that are at most `gap_ns` apart. A range that fills is slower, so
+ * it is joined with others only if there are too many. */
 static void join_ranges(struct uplink_verified *verified, uint64_t gap_ns)
 {
     struct uplink_range *ranges = verified->ranges;
@@ -41,24 +43,28 @@ static void join_ranges(struct uplink_verified *verified, uint64_t gap_ns)
     for (uint32_t i = 0; i < verified->range_count; i++) {
         struct uplink_range *last = count > 0 ? &ranges[count - 1] : NULL;
 
-        if (last == NULL || (ranges[i].from_ns > last->to_ns &&
-                             (uint64_t)ranges[i].from_ns - (uint64_t)last->to_ns > gap_ns))
+        if (last == NULL || (gap_ns == 0 && last->fills != ranges[i].fills) ||
+            (ranges[i].from_ns > last->to_ns &&
+             (uint64_t)ranges[i].from_ns - (uint64_t)last->to_ns > gap_ns)) {
             ranges[count++] = ranges[i];
-        else if (ranges[i].to_ns > last->to_ns)
-            last->to_ns = ranges[i].to_ns;
+            continue;
+        }
+        last->to_ns = ranges[i].to_ns > last->to_ns ? ranges[i].to_ns : last->to_ns;
+        last->tables |= ranges[i].tables;
+        last->fills |= ranges[i].fills;
     }
     verified->range_count = count;
 }
 
 /* Decide whether to send a difference again. Unless the center has lost rows, it differs because
- * somebody has corrected or deleted rows there, and that must not be undone. A center that cannot
- * report its losses gets the hours in which it has fewer values. */
+ * somebody has corrected or deleted rows there, and that must not be undone. */
 static bool is_resent(const struct uplink_audit *audit, const struct uplink_difference *difference)
 {
-    if (audit->result.verified.doubt == UPLINK_DOUBT_TARGET)
-        return difference->site_values > 0;
-    return !audit->has_token && difference->verdict == UPLINK_DIFFERENT &&
-           difference->center_values < difference->site_values;
+    if (audit->result.verified.doubt != UPLINK_DOUBT_TARGET ||
+        uplink_spans_has_table(&audit->known, difference->table))
+        return false;
+    return difference->center_values < difference->site_values ||
+           (difference->verdict == UPLINK_PENDING && difference->site_values > 0);
 }
 
 static enum err on_difference(void *ctx, const struct uplink_difference *difference)
@@ -71,17 +77,14 @@ static enum err on_difference(void *ctx, const struct uplink_difference *differe
 
     if (!is_resent(audit, difference)) {
         verified->hours_left += difference->verdict == UPLINK_DIFFERENT ? hours : 0;
+        audit->has_changes |= difference->site_values > 0;
         return ERR_OK;
     }
-    /* Sending cannot remove the rows that a restored center has again. They show only if they
-     * outnumber those that it lacks, so the next verification follows soon. */
-    if (difference->verdict == UPLINK_DIFFERENT &&
-        difference->center_values > difference->site_values)
-        verified->hours_left += hours;
-    verified->is_unsure |= verified->doubt == UPLINK_DOUBT_TARGET && difference->center_values > 0;
+    verified->is_unsure |= difference->center_values > 0;
     result->hours_resent += hours;
-    verified->ranges[verified->range_count++] =
-        (struct uplink_range){difference->from_ns, difference->to_ns};
+    verified->ranges[verified->range_count++] = (struct uplink_range){
+        difference->from_ns, difference->to_ns, uplink_journal_table(difference->table),
+        difference->center_values > 0};
     if (verified->range_count < RANGES_MAX)
         return ERR_OK;
     for (uint64_t gap_ns = 0; verified->range_count > RANGES_MAX / 2; gap_ns = 2 * gap_ns + HOUR_NS)
@@ -101,7 +104,8 @@ static void run(void *arg)
     /* A client that may only write cannot find out what a new center lacks, so it sends
      * everything. */
     if (err == ERR_DENIED && audit->result.verified.doubt == UPLINK_DOUBT_TARGET) {
-        audit->ranges[0] = (struct uplink_range){INT64_MIN, INT64_MAX};
+        audit->ranges[0] =
+            (struct uplink_range){INT64_MIN, INT64_MAX, UPLINK_JOURNAL_ALL_TABLES, false};
         audit->result.verified.range_count = 1;
         audit->result.resends_all = true;
         err = ERR_OK;
@@ -109,6 +113,9 @@ static void run(void *arg)
     err_save(&audit->result.error, err);
     (void)millrace_close(audit->verify.m);
     target_release(audit->verify.target); /* Its connection belongs to this thread. */
+    /* Ranges grow when they are joined, here or in the spans, and may then cover such a change. */
+    for (uint32_t i = 0; i < audit->result.verified.range_count; i++)
+        audit->ranges[i].fills |= audit->has_changes && !audit->result.resends_all;
     join_ranges(&audit->result.verified, 0);
     audit->result.values = totals.values;
     /* Pairs with the acquire load in uplink_audit_result(). */
@@ -125,11 +132,12 @@ enum err uplink_audit_start(const struct local_site *site, const struct uplink_c
     if (audit == NULL)
         return err_set(ERR_NO_MEMORY, "no memory for a verification");
     audit->site = site;
-    audit->has_token = status->has_token;
+    audit->known = status->known;
     audit->verify = (struct uplink_verify){.config = config,
                                            .storage = storage,
                                            .from_ns = INT64_MIN,
                                            .to_ns = INT64_MAX,
+                                           .splits_missing = true,
                                            .cancel = &audit->cancel,
                                            .on_difference = on_difference,
                                            .ctx = audit};

@@ -5,13 +5,11 @@
  * the time ranges that the sender should send again. Which ones those are depends on its reason
  * (enum uplink_doubt):
  *
- * Target   Every hour that differs and has values at the site, even if some of them are merely
- *          unsent.
- * Age      None, since the differences were made at the center on purpose. But a center without a
- *          token cannot report its losses, so it gets the hours in which it has fewer values.
+ * Target   The hours in which the center has fewer values, or for which some are unsent, except in
+ *          the known tables. Where the center has any values, it only gets those that it lacks.
+ * Age      None, since the differences were made at the center on purpose.
  *
- * Nothing is ever deleted. So the other hours that differ are counted as left, and so are those in
- * which the center has more values.
+ * Nothing is ever deleted or overwritten, so the other hours that differ are counted as left.
  *
  * Thread   The sender's.
  */

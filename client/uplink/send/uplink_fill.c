@@ -153,6 +153,7 @@ struct fill {
     struct target_page page;
     struct target_page_reader reader;
     char table[NAME_SIZE_MAX + 1];
+    bool is_quiet;        /* As in the guard. */
     struct piece *pieces; /* Owned. A stack of the undecided pieces. */
     uint32_t piece_count, piece_capacity;
     struct query queries[QUERIES_AT_ONCE];
@@ -315,7 +316,8 @@ static void take_value(struct fill *fill, const struct piece *piece, const struc
     if (time_at(fill, low) != window->time_ns || !window->column->present[low])
         return;
     window->column->present[low] = 0;
-    if (window->sum.count != 1 || window->sum.hash != hash_at(fill, piece, window->column, low))
+    if (!fill->is_quiet &&
+        (window->sum.count != 1 || window->sum.hash != hash_at(fill, piece, window->column, low)))
         target_page_skip(&fill->reader, TARGET_DIFFERENT, low, window->column->type,
                          window->column->values[low],
                          "values differ at the center, and this site has lost history, so they "
@@ -484,6 +486,7 @@ enum err uplink_fill_write(struct target *target, const struct uplink_guard *gua
     fill = new_fill(page);
     if (fill == NULL)
         return err_set(ERR_NO_MEMORY, "no memory to compare a page");
+    fill->is_quiet = guard->is_quiet;
     err = target_page_open(&fill->reader, target, &fill->page);
     if (err == ERR_OK)
         err = find_pieces(fill, guard);

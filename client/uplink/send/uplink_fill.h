@@ -4,6 +4,7 @@
  * After a restore, the site may have a value that has since been corrected. After a reinstall, it
  * may compute a rollup from a fraction of the rows. In both cases the center has the only good
  * copy, so rows with guarded timestamps (uplink_record.h) must not overwrite anything there.
+ * Neither must the rows for a center that has lost some, but has no receipt that says which.
  *
  * For each series of a page, the sender requests the center's digest of the guarded rows. Fields
  * that the center lacks are sent, and fields with equal digests are left out. For any other field,

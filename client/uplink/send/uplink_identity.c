@@ -309,6 +309,8 @@ static enum err advance_once(struct uplink_identity *identity)
     if (err == ERR_OK) {
         identity->advanced.hops = key_hash(identity->hops.data, identity->hops.size);
         identity->center_ns = source.seen_ns;
+        identity->center_database =
+            key_hash(source.storage.data, source.storage.size) + source.incarnation;
         err = source.state != REGISTRY_ACTIVE ? refusal(identity->config, &source)
                                               : take_acceptance(identity, &source);
     }
@@ -466,7 +468,7 @@ enum err uplink_identity_check(struct uplink_identity *identity, bool has_news, 
     if (err == ERR_OK && !target->state.claimed)
         err = err_set(ERR_SEQUENCE, "the center has denied a query, so it connects again");
     if (err == ERR_OK && record->refills != identity->refills)
-        err = err_set(ERR_SEQUENCE, "the center has lost rows, so it will be verified");
+        err = err_set(ERR_SEQUENCE, "the center has lost rows, so it connects again");
     if (err == ERR_OK &&
         (record->guard_due != UPLINK_GUARD_NOT_DUE || record->takeover != identity->takeover))
         err = err_set(ERR_SEQUENCE, "the site has lost history, so it connects again");
@@ -475,9 +477,11 @@ enum err uplink_identity_check(struct uplink_identity *identity, bool has_news, 
 
 /* ---- Pages and reports --------------------------------------------------------------------- */
 
-enum err uplink_identity_write(struct uplink_identity *identity, const struct target_page *page)
+enum err uplink_identity_write(struct uplink_identity *identity, const struct target_page *page,
+                               bool fills)
 {
-    const struct uplink_guard *guard = &identity->record.guard;
+    static const struct uplink_guard everything = {.end_ns = INT64_MAX, .is_quiet = true};
+    const struct uplink_guard *guard = fills ? &everything : &identity->record.guard;
     uint32_t failures = identity->target->failures;
     uint64_t written = identity->target->state.written;
     enum err err;

@@ -48,6 +48,7 @@ struct uplink_identity {
     uint64_t read_ns;            /* When the record was last requested from the site. */
 
     uint64_t refills, takeover; /* Those of the record when the target was claimed. */
+    uint64_t center_database;   /* A hash of its storage name and incarnation there. */
     int64_t center_ns;          /* The center's time in its last response; 0 if unknown. */
     struct {
         uint64_t time_ns, settled, deletes;
@@ -81,9 +82,10 @@ MUST_CHECK enum err uplink_identity_claim(struct uplink_identity *identity);
 MUST_CHECK enum err uplink_identity_check(struct uplink_identity *identity, bool has_news,
                                           uint64_t deletes);
 
-/** Use this instead of target_write(). It applies the guard. */
+/** Use this instead of target_write(). It applies the guard. With `fills`, no value of the page
+ * overwrites one at the center. */
 MUST_CHECK enum err uplink_identity_write(struct uplink_identity *identity,
-                                          const struct target_page *page);
+                                          const struct target_page *page, bool fills);
 
 /** Call this from the target's on_rename. */
 void uplink_identity_renamed(struct uplink_identity *identity, struct slice table, struct slice as);

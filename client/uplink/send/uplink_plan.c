@@ -1,6 +1,7 @@
 #include "client/uplink/send/uplink_plan.h"
 
 #include "storage/base/clk.h"
+#include "storage/base/integers.h"
 
 enum {
     LAG_ROUNDS = 3,
@@ -39,8 +40,8 @@ bool uplink_plan_split(struct uplink_spans *spans, int64_t site_ns, int64_t ever
 
 static bool is_current(const struct uplink_spans *spans, uint32_t at)
 {
-    return spans->span[at].upto == 0 &&
-           spans->span[at].since >= spans->span[spans->count - 1].since;
+    return spans->span[at].upto == 0 && spans->span[at].repeat.upto == 0 &&
+           spans->span[at].since >= uplink_spans_reached(&spans->span[spans->count - 1]);
 }
 
 bool uplink_plan_join(struct uplink_spans *spans, int64_t site_ns, int64_t every_ns)
@@ -69,6 +70,21 @@ bool uplink_plan_backlog(const struct uplink_spans *spans, uint32_t *ret_at)
         }
     }
     return false;
+}
+
+void uplink_plan_progress(const struct uplink_spans *spans, struct uplink_progress *progress)
+{
+    for (uint32_t i = 0; i < spans->count; i++) {
+        const struct uplink_span *span = &spans->span[i];
+        int64_t sent_ns = span->sent_ns;
+
+        if (is_current(spans, i))
+            sent_ns = max_i64(sent_ns, spans->span[spans->count - 1].sent_ns);
+        progress->written_ns = min_i64(progress->written_ns, sent_ns);
+        if (sent_ns < uplink_spans_end(spans, i))
+            progress->watermark_ns =
+                min_i64(progress->watermark_ns, max_i64(sent_ns, span->from_ns));
+    }
 }
 
 void uplink_plan_count(struct uplink_share *share, bool live, uint64_t values)

@@ -5,8 +5,8 @@
  * Split    The live span *lags* if its last complete pass began more than three rounds ago, and at
  *          least 10 s. It is then split at one round before the site's time, so that new rows need
  *          not wait for the older ones.
- * Backlog  A span is *current* if it has no open pass and is not behind the live span. The oldest
- *          span that is not current is sent first, because retention threatens it most.
+ * Backlog  A span is *current* if it has no open pass or repeat, and is not behind the live span.
+ *          The oldest span that is not current is sent first, because retention threatens it most.
  * Join     Adjacent spans are joined once both are current, unless the live span lags. A pass of
  *          the backlog ends at the log index of the live span's latest pass, so a join usually
  *          sends nothing twice.
@@ -26,6 +26,9 @@ bool uplink_plan_join(struct uplink_spans *spans, int64_t site_ns, int64_t every
 
 /** Choose the span of the backlog to send next. Returns false if all are current. */
 bool uplink_plan_backlog(const struct uplink_spans *spans, uint32_t *ret_at);
+
+/** Lower both times to those of one shard. */
+void uplink_plan_progress(const struct uplink_spans *spans, struct uplink_progress *progress);
 
 /** An account that reserves a fifth of the bandwidth for the backlog. A zeroed one is valid. */
 struct uplink_share {

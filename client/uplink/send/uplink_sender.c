@@ -23,9 +23,12 @@
  * 2. A page or a delete is sent only after this sender has become the owner of the shard's mark, so
  *    an earlier sender cannot advance the mark past it (write_part(), uplink_delete_step()).
  * 3. No pass begins with an end below a log index that any span of its shard has had. It would read
- *    older versions than the mark counts as sent (begin_pass()).
+ *    older versions than the mark counts as sent (begin_pass()). A repeat ends where its span had
+ *    been, so the mark counts no later version as sent.
  * 4. A page never overtakes a delete of its table and times, and a delete never overtakes a page
  *    (check_deletes(), target_remove()).
+ * 5. The center gets a receipt only while all that it lacks is due in the saved marks, and each
+ *    later page is in a journal (may_store_receipt(), write_part()).
  */
 #include "client/uplink/send/uplink_sender.h"
 
@@ -70,6 +73,9 @@ struct uplink_sender {
     struct uplink_delete deletion;
     struct err_note target_error; /* The target's error in this step, if any. */
     uint64_t rows;
+    /* The progress that the target has acknowledged, and that which waits for a page. */
+    struct uplink_progress progress, next_progress;
+    uint64_t progress_page;
     struct slot slots[];
 };
 
@@ -87,6 +93,7 @@ struct uplink_sender *uplink_sender_new(const struct uplink_config *config,
     sender->target = target;
     sender->shared = (struct uplink_shared){
         .source = source,
+        .config = config,
         .key = {slice_from_text(source->storage), MARK_UPLINK,
                 slice_from_text(config->target.name)},
         .wants_deletes = config->forwards_deletes,
@@ -181,6 +188,17 @@ static uint64_t identify(const struct uplink_sender *sender)
     return hash | 1;
 }
 
+/* Identify the uplink's receipts. This stays the same if the center is restored or the site is
+ * invited again, but not if the database of either end is another one. */
+static uint64_t receipt_key(const struct uplink_sender *sender)
+{
+    const struct uplink_identity *identity = &sender->identity;
+    uint64_t words[] = {identity->record.history, identity->center_database};
+    uint64_t hash = hash_with(key_hash(words, sizeof words), sender->config->target.name);
+
+    return hash_with(hash_with(hash, sender->source->storage), identity->record.tag) | 1;
+}
+
 enum err uplink_sender_claim(struct uplink_sender *sender)
 {
     enum err err;
@@ -195,6 +213,10 @@ enum err uplink_sender_claim(struct uplink_sender *sender)
             break;
     }
     err = uplink_identity_claim(&sender->identity);
+    if (err == ERR_OK)
+        err = uplink_receipt_begin(&sender->shared.receipt, sender->target, receipt_key(sender),
+                                   sender->source->ops->clock(sender->source));
+    sender->progress = sender->next_progress = (struct uplink_progress){0};
     if (err == ERR_OK) {
         sender->shared.target = identify(sender);
         /* A takeover changes the history, which makes the shards skip their waiting deletes.
@@ -254,6 +276,7 @@ struct reading {
     /* Why the page was not written; ERR_END if it has to wait for a delete. */
     struct err_note held;
     bool live;
+    struct uplink_repeat repeat; /* That of the span. */
     const char *table;
     uint64_t values;
 };
@@ -298,7 +321,8 @@ static bool find_table(const struct reading *reading, struct uplink_place *place
     for (; low < tables->count; low++) {
         const char *name = tables->tables[low].name;
 
-        if (!uplink_config_has_table(reading->sender->config, name))
+        if (!uplink_config_has_table(reading->sender->config, name) ||
+            (reading->repeat.upto != 0 && !uplink_journal_has_table(reading->repeat.tables, name)))
             continue;
         if (strcmp(name, place->table) != 0) {
             (void)snprintf(place->table, sizeof place->table, "%s", name);
@@ -322,6 +346,21 @@ static enum err check_deletes(struct reading *reading, const struct target_page 
     return err == ERR_OK && uplink_delete_holds(reading->shard, page) ? ERR_END : err;
 }
 
+static void note_page(struct reading *reading, const struct columns *columns)
+{
+    struct uplink_receipt *receipt = &reading->sender->shared.receipt;
+    struct uplink_journal_entry page = {.stamp = receipt->current.stamp,
+                                        .since = reading->range.since,
+                                        .tables = uplink_journal_table(reading->table)};
+
+    CHECK(columns->columns[0].kind == COLUMN_TIME);
+    receipt->has_pages = true;
+    if (reading->shard->spans.has_journal)
+        receipt->has_late_rows |= uplink_journal_note(&reading->shard->spans.journal, page,
+                                                      (const int64_t *)columns->columns[0].values,
+                                                      columns->rows, receipt->current.edge_ns);
+}
+
 static int write_part(void *ctx, const struct millrace_result *part)
 {
     struct reading *reading = ctx;
@@ -336,7 +375,8 @@ static int write_part(void *ctx, const struct millrace_result *part)
     }
     CHECK(reading->shard->loaded);
     CHECK(reading->shard->owned);
-    err = uplink_identity_write(&sender->identity, &page);
+    note_page(reading, columns);
+    err = uplink_identity_write(&sender->identity, &page, reading->repeat.fills);
     if (err != ERR_OK) {
         err_save(&sender->target_error, err);
         return 1;
@@ -390,7 +430,8 @@ static struct reading reading_of(struct uplink_sender *sender, struct uplink_sha
                                       uplink_spans_end(&shard->spans, at), 0, NULL},
                             .list = live ? &shard->live_list : &shard->backlog_list,
                             .shard = shard,
-                            .live = live};
+                            .live = live,
+                            .repeat = span->repeat};
 }
 
 static void end_pass(struct uplink_sender *sender, struct uplink_shard *shard, uint32_t at)
@@ -402,6 +443,8 @@ static void end_pass(struct uplink_sender *sender, struct uplink_shard *shard, u
     span->since = span->upto;
     span->sent_ns = span->began_ns;
     span->upto = 0;
+    shard->changed |= span->repeat.upto != 0;
+    span->repeat = (struct uplink_repeat){0};
     shard->changed |=
         uplink_plan_join(&shard->spans, sender->clock.site_ns, sender->config->every_ns);
     shard->urgent = shard->changed;
@@ -423,7 +466,7 @@ static bool is_highest(const struct uplink_shard *shard)
     for (uint32_t i = 0; i < shard->spans.count; i++) {
         const struct uplink_span *span = &shard->spans.span[i];
 
-        if (span->since > shard->highest || span->upto > shard->highest)
+        if (uplink_spans_reached(span) > shard->highest || span->upto > shard->highest)
             return false;
     }
     return true;
@@ -441,6 +484,14 @@ static enum err begin_pass(struct uplink_sender *sender, struct uplink_shard *sh
 
     DCHECK(span->upto == 0);
     DCHECK(is_highest(shard));
+    if (span->repeat.upto != 0) {
+        span->upto = span->repeat.upto;
+        span->began_ns = 0;
+        span->place = (struct uplink_place){.at = CHANGES_PLACE_FIRST};
+        if (reading.live)
+            (void)uplink_plan_split(&shard->spans, sender->clock.site_ns, sender->config->every_ns);
+        return ERR_OK;
+    }
     reading.range.upto = reading.live ? 0 : shard->highest;
     reading.list->range.storage = NULL;
     err = list_tables(&reading);
@@ -516,7 +567,7 @@ static bool try_round(struct uplink_sender *sender)
             err = poll_mark(sender, slot);
         } else if (slot->shard.loaded && slot->live_due && live_span(slot)->upto == 0) {
             err = begin_pass(sender, &slot->shard, slot->shard.spans.count - 1);
-            slot->live_due = err != ERR_OK;
+            slot->live_due = err != ERR_OK || live_span(slot)->repeat.upto != 0;
         } else {
             continue;
         }
@@ -648,6 +699,30 @@ static bool try_page(struct uplink_sender *sender, bool *ret_live)
     return *ret_live || (!owed && try_backlog(sender)) || (rows_first && try_delete(sender));
 }
 
+static bool may_store_receipt(const struct uplink_sender *sender)
+{
+    for (uint32_t i = 0; i < sender->source->shards; i++) {
+        const struct uplink_shard *shard = &sender->slots[i].shard;
+
+        if (!shard->loaded || !shard->spans.has_journal || shard->spans.suspect ||
+            shard->has_unsaved_loss)
+            return false;
+    }
+    return true;
+}
+
+static enum err store_receipt_if_due(struct uplink_sender *sender, bool is_idle)
+{
+    struct uplink_receipt *receipt = &sender->shared.receipt;
+    int64_t every_ns = sender->config->every_ns;
+
+    if (!uplink_receipt_is_due(receipt, every_ns, is_idle, sender->clock.now_ns) ||
+        !may_store_receipt(sender))
+        return ERR_OK;
+    return uplink_receipt_store(receipt, sender->target, receipt_key(sender), every_ns,
+                                sender->clock);
+}
+
 /* Rounds keep their rhythm, unless the sender has fallen a whole round behind. */
 static void begin_round(struct uplink_sender *sender)
 {
@@ -675,10 +750,11 @@ static void end_polls(struct uplink_sender *sender)
 
 enum err uplink_sender_step(struct uplink_sender *sender, uint64_t *ret_wake_ns)
 {
+    const struct target_state *state = &sender->target->state;
     bool live;
     enum err err;
 
-    CHECK(sender->target->state.claimed);
+    CHECK(state->claimed);
     sender->clock = sender->source->ops->clock(sender->source);
     if (sender->began_ns == 0 && sender->round_ns <= sender->clock.now_ns)
         begin_round(sender);
@@ -700,14 +776,17 @@ enum err uplink_sender_step(struct uplink_sender *sender, uint64_t *ret_wake_ns)
         *ret_wake_ns = wake_time(sender);
     else if (!live) /* Live pages share blocks, and a wait would flush each by itself. */
         *ret_wake_ns = sender->clock.now_ns;
-    return sender->target_error.code != ERR_OK ? err_restore(&sender->target_error) : ERR_OK;
+    if (sender->target_error.code != ERR_OK)
+        return err_restore(&sender->target_error);
+    return store_receipt_if_due(sender, *ret_wake_ns > sender->clock.now_ns &&
+                                            state->settled == state->written);
 }
 
 /* ---- Status and verification --------------------------------------------------------------- */
 
 static enum uplink_doubt doubt_of(const struct uplink_sender *sender)
 {
-    enum uplink_doubt doubt = UPLINK_NO_DOUBT;
+    bool is_old = false, repeats = false;
 
     if (!sender->shared.can_verify || !all_loaded(sender))
         return UPLINK_NO_DOUBT;
@@ -716,10 +795,53 @@ static enum uplink_doubt doubt_of(const struct uplink_sender *sender)
 
         if (spans->suspect)
             return UPLINK_DOUBT_TARGET;
-        if (sender->clock.site_ns - spans->verified_ns > UPLINK_VERIFY_EVERY_NS)
-            doubt = UPLINK_DOUBT_AGE;
+        is_old |= sender->clock.site_ns - spans->verified_ns > UPLINK_VERIFY_EVERY_NS;
+        for (uint32_t at = 0; at < spans->count; at++)
+            repeats |= spans->span[at].repeat.upto != 0;
     }
-    return doubt;
+    /* Hours with repeats would only be found pending. */
+    return is_old && !repeats ? UPLINK_DOUBT_AGE : UPLINK_NO_DOUBT;
+}
+
+/* The shards differ only if a gateway has stopped between two of their saves. */
+static struct uplink_tables known_tables(const struct uplink_sender *sender)
+{
+    const struct uplink_tables *known = NULL;
+
+    for (uint32_t i = 0; i < sender->source->shards; i++) {
+        const struct uplink_spans *spans = &sender->slots[i].shard.spans;
+
+        if (!spans->suspect)
+            continue;
+        if (known != NULL &&
+            (known->is_all != spans->known.is_all || known->count != spans->known.count ||
+             memcmp(known->hashes, spans->known.hashes, sizeof known->hashes) != 0))
+            return (struct uplink_tables){0};
+        known = &spans->known;
+    }
+    return known != NULL ? *known : (struct uplink_tables){0};
+}
+
+/* The spans run ahead of the target, so their progress counts only once their pages are settled. */
+static void follow_progress(struct uplink_sender *sender)
+{
+    const struct target_state *state = &sender->target->state;
+    struct uplink_progress next = {INT64_MAX, INT64_MAX};
+
+    if (!state->claimed || state->settled < sender->progress_page)
+        return;
+    sender->progress = sender->next_progress;
+    for (uint32_t i = 0; i < sender->source->shards; i++) {
+        const struct uplink_shard *shard = &sender->slots[i].shard;
+
+        if (!shard->loaded || shard->spans.suspect)
+            return;
+        uplink_plan_progress(&shard->spans, &next);
+    }
+    sender->next_progress = next;
+    sender->progress_page = state->written;
+    if (state->settled == state->written)
+        sender->progress = next;
 }
 
 static bool is_idle(struct slot *slot)
@@ -736,7 +858,10 @@ void uplink_sender_status(struct uplink_sender *sender, struct uplink_status *re
 {
     uint64_t now_ns = sender->source->ops->clock(sender->source).now_ns, oldest_ns = now_ns;
 
+    follow_progress(sender);
     *ret_status = (struct uplink_status){.is_idle = true,
+                                         .known = known_tables(sender),
+                                         .progress = sender->progress,
                                          .rows = sender->rows,
                                          .deletes = sender->deletion.count,
                                          .target = sender->shared.target,
@@ -756,6 +881,7 @@ void uplink_sender_status(struct uplink_sender *sender, struct uplink_status *re
     }
     ret_status->lag_ns = now_ns - oldest_ns;
     ret_status->hours_different = sender->identity.record.hours_different;
+    ret_status->has_sources = sender->identity.view.upstream.size > 0;
     ret_status->has_token = sender->identity.record.token != 0;
     uplink_identity_describe(&sender->identity, ret_status->error, ret_status->notice);
 }
@@ -771,13 +897,12 @@ bool uplink_sender_verified(struct uplink_sender *sender, const struct uplink_ve
         struct uplink_shard *shard = &sender->slots[i].shard;
 
         for (uint32_t k = 0; k < verified->range_count; k++)
-            uplink_spans_rewind(&shard->spans, verified->ranges[k].from_ns,
-                                verified->ranges[k].to_ns);
-        shard->spans.suspect &= verified->doubt != UPLINK_DOUBT_TARGET;
-        shard->spans.verified_ns = verified->began_ns;
-        if (verified->is_unsure && verified->began_ns > UPLINK_VERIFY_EVERY_NS)
-            shard->spans.verified_ns -= UPLINK_VERIFY_EVERY_NS - UPLINK_VERIFY_AGAIN_NS;
-        shard->changed = shard->urgent = true;
+            uplink_spans_repeat(&shard->spans, verified->ranges[k], 0);
+        if (verified->doubt == UPLINK_DOUBT_TARGET)
+            uplink_shard_trust(shard);
+        shard->spans.verified_ns = verified->is_unsure ? 0 : verified->began_ns;
+        shard->changed = shard->urgent = shard->has_unsaved_loss = true;
+        shard->checkpoint.open = false; /* It lacks the repeats. */
     }
     return true;
 }

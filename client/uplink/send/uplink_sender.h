@@ -11,6 +11,8 @@
  *     4  send a page of live rows, unless the backlog is owed one
  *     5  send a page of the backlog
  *
+ * Between pages, it has the center store a receipt for them (uplink_receipt.h).
+ *
  * The shards take turns. A shard that fails is skipped for a while, and the others continue. An
  * error of the target ends the claim, and discards all progress that the marks do not have.
  *
@@ -22,12 +24,12 @@
 #ifndef CLIENT_UPLINK_SEND_UPLINK_SENDER_H
 #define CLIENT_UPLINK_SEND_UPLINK_SENDER_H
 
+#include "client/uplink/send/uplink_plan.h"
 #include "client/uplink/send/uplink_source.h"
 #include "client/uplink/uplink_config.h"
 #include "storage/base/clk.h"
 
 #define UPLINK_VERIFY_EVERY_NS (NS_PER_S * 3600 * 24 * 7)
-#define UPLINK_VERIFY_AGAIN_NS (NS_PER_S * 3600) /* After one that was unsure. */
 
 struct uplink_sender;
 
@@ -64,8 +66,8 @@ void uplink_sender_renamed(struct uplink_sender *sender, struct slice table, str
 
 enum uplink_doubt {
     UPLINK_NO_DOUBT,
-    UPLINK_DOUBT_AGE,    /* The last verification was a week ago. */
-    UPLINK_DOUBT_TARGET, /* The center was restored, is another one, or may lack a refill. */
+    UPLINK_DOUBT_AGE,    /* The last verification was a week ago, or rows were repeated since. */
+    UPLINK_DOUBT_TARGET, /* The center may lack rows, and no receipt says which. */
 };
 
 struct uplink_status {
@@ -73,9 +75,12 @@ struct uplink_status {
     bool is_idle;               /* The marks count everything that was found as sent. */
     uint64_t lag_ns; /* How long ago the oldest live rows were found that no mark counts as sent. */
     uint64_t rows;   /* The total number of rows written to the target. */
-    uint64_t deletes;         /* The total number of deletes forwarded. */
-    uint64_t target;          /* Changes with the center's identity. */
-    enum uplink_doubt doubt;  /* Why the center should be verified now. */
+    uint64_t deletes;                /* The total number of deletes forwarded. */
+    uint64_t target;                 /* Changes with the center's identity. */
+    enum uplink_doubt doubt;         /* Why the center should be verified now. */
+    struct uplink_tables known;      /* UPLINK_DOUBT_TARGET does not concern these. */
+    struct uplink_progress progress; /* What the target has acknowledged, as of this claim. */
+    bool has_sources;                /* Its database gets rows from other sites. */
     bool has_token;           /* The center reports it when it has lost rows (uplink_identity.h). */
     uint64_t hours_different; /* Those that the last verification could not repair. */
     char error[MARK_TEXT_MAX + 1], notice[MARK_TEXT_MAX + 1]; /* From uplink_identity_describe(). */
@@ -85,18 +90,16 @@ void uplink_sender_status(struct uplink_sender *sender, struct uplink_status *re
 
 /** The result of a complete verification. */
 struct uplink_verified {
-    uint64_t target;         /* Copied from the status when the verification began. */
-    enum uplink_doubt doubt; /* Copied from the same status. */
-    int64_t began_ns;        /* The site's time when it began. */
-    struct uplink_range {
-        int64_t from_ns, to_ns;
-    } * ranges; /* The ranges to send again. */
+    uint64_t target;             /* Copied from the status when the verification began. */
+    enum uplink_doubt doubt;     /* Copied from the same status. */
+    int64_t began_ns;            /* The site's time when it began. */
+    struct uplink_range *ranges; /* The ranges to send again. */
     uint32_t range_count;
     uint64_t hours_left; /* The hours that differ, and will also after the ranges are sent. */
     bool is_unsure; /* The center has values in those ranges, so more hours may go on differing. */
 };
 
-/** Rewind the ranges of a verification, and record that it was done. Returns false if some marks
+/** Repeat the ranges of a verification, and record that it was done. Returns false if some marks
  * are not loaded yet; call it again later. A result for another target is ignored. */
 bool uplink_sender_verified(struct uplink_sender *sender, const struct uplink_verified *verified);
 

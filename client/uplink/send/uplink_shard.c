@@ -3,6 +3,7 @@
 #include <stdio.h>
 
 #include "storage/base/check.h"
+#include "storage/base/fault.h"
 
 void uplink_shard_fini(struct uplink_shard *shard)
 {
@@ -92,6 +93,12 @@ static bool has_settings(const struct uplink_shard *shard)
 
 /* ---- Loading ------------------------------------------------------------------------------- */
 
+static void suspect_all(struct uplink_spans *spans)
+{
+    spans->suspect = true;
+    spans->known = (struct uplink_tables){0};
+}
+
 /* Encode the state for a mark that is created or gets new settings. A new mark records the history
  * at once, because deletes may already wait in it when a backup is taken. Bare tombstones that the
  * new settings discard may lack their refill (end_refill()), so a verification has to make up for
@@ -105,7 +112,8 @@ static enum err prepare_state(struct uplink_shard *shard, struct mark *mark)
         return err;
     if (mark->version == 0)
         spans->history = shard->shared->history;
-    spans->suspect |= mark->deletes.size > 0;
+    if (mark->deletes.size > 0)
+        suspect_all(spans);
     spans->refill.tombstone = 0;
     return uplink_spans_write(spans, mark, &shard->checkpoint.state);
 }
@@ -127,8 +135,46 @@ enum err uplink_shard_prepare(struct uplink_shard *shard)
     return err == ERR_SEQUENCE ? ERR_OK : err;
 }
 
+static bool has_new_tables(const struct uplink_shard *shard)
+{
+    const struct uplink_config *config = shard->shared->config;
+
+    for (uint32_t i = 0; i < config->table_count; i++) {
+        if (!uplink_spans_has_table(&shard->spans.known, config->tables[i]))
+            return true;
+    }
+    return config->table_count == 0 && !shard->spans.known.is_all;
+}
+
+/* Repeat what was sent after the center's receipt. The center has everything else, or has changed
+ * it on purpose, which a verification then reports. */
+static void repeat_after(struct uplink_shard *shard, struct target_receipt receipt)
+{
+    struct uplink_journal_entry lost[UPLINK_JOURNAL_LATE_MAX + 1];
+    struct uplink_spans *spans = &shard->spans;
+    uint32_t count = uplink_journal_after(&spans->journal, receipt.stamp, receipt.edge_ns, lost);
+
+    for (uint32_t i = 0; i < count && !FAULT("rule.journal"); i++)
+        uplink_spans_repeat(spans,
+                            (struct uplink_range){lost[i].first_ns,
+                                                  lost[i].last_ns + (lost[i].last_ns < INT64_MAX),
+                                                  lost[i].tables, false},
+                            lost[i].since);
+    spans->suspect |= has_new_tables(shard);
+    spans->verified_ns = 0;
+}
+
+void uplink_shard_trust(struct uplink_shard *shard)
+{
+    const struct uplink_config *config = shard->shared->config;
+
+    shard->spans.suspect = false;
+    shard->spans.known = uplink_spans_tables(config->tables, config->table_count);
+}
+
 /* The target is not the one that the mark was saved for, so it may lack what the mark counts as
- * sent. A site is verified. A target that cannot be verified gets everything again. */
+ * sent. A site without a receipt is verified. A target that cannot be verified gets everything
+ * again. */
 static void adopt_target(struct uplink_shard *shard)
 {
     struct uplink_shared *shared = shard->shared;
@@ -136,8 +182,10 @@ static void adopt_target(struct uplink_shard *shard)
 
     if (spans->target == 0)
         spans->verified_ns = shared->source->ops->clock(shared->source).site_ns;
+    else if (shared->receipt.found.stamp != 0 && spans->has_journal)
+        repeat_after(shard, shared->receipt.found);
     else if (shared->can_verify)
-        spans->suspect = true;
+        suspect_all(spans);
     else
         uplink_spans_rewind(spans, INT64_MIN, INT64_MAX);
     shard->changed = spans->target != 0;
@@ -159,7 +207,7 @@ static void end_refill(struct uplink_shard *shard)
         if (spans->refill.tombstone == tombstone->index)
             uplink_spans_rewind(spans, tombstone->first_ns,
                                 tombstone->last_ns + (tombstone->last_ns < INT64_MAX));
-        spans->suspect = true;
+        suspect_all(spans);
     }
     spans->refill.tombstone = 0;
 }
@@ -196,10 +244,12 @@ static enum err load(struct uplink_shard *shard)
     shard->loaded = true;
     shard->owned = shard->changed = shard->urgent = shard->checkpoint.open = false;
     shard->live_list.range.storage = shard->backlog_list.range.storage = NULL;
+    shard->has_unsaved_loss = spans->target != 0 && spans->target != shard->shared->target;
     shard->saved_deleted = spans->deleted;
     shard->listed_ns = shard->highest = 0;
     for (uint32_t i = 0; i < spans->count; i++) {
-        uint64_t index = spans->span[i].upto != 0 ? spans->span[i].upto : spans->span[i].since;
+        uint64_t index =
+            spans->span[i].upto != 0 ? spans->span[i].upto : uplink_spans_reached(&spans->span[i]);
 
         shard->highest = index > shard->highest ? index : shard->highest;
     }
@@ -211,6 +261,8 @@ static enum err load(struct uplink_shard *shard)
         adopt_target(shard);
     if (spans->history != 0 && spans->history != shard->shared->history)
         skip_deletes(shard);
+    if (!spans->suspect)
+        uplink_shard_trust(shard);
     spans->history = shard->shared->history;
     shard->changed |= shard->reply.mark.version == 0;
     return ERR_OK;
@@ -240,6 +292,11 @@ enum err uplink_shard_poll(struct uplink_shard *shard)
 
     if (err == ERR_OK && !shard->loaded)
         err = load(shard);
+    if (err == ERR_OK && !shard->spans.has_journal && shard->shared->can_verify &&
+        shard->shared->source->has_journals) {
+        shard->spans.has_journal = true;
+        shard->changed |= shard->reply.mark.ranges[0].since != 0;
+    }
     if (err == ERR_OK && !has_settings(shard))
         shard->changed = shard->urgent = true;
     return err == ERR_OK ? clear_done(shard) : err;
@@ -297,6 +354,7 @@ enum err uplink_shard_save(struct uplink_shard *shard, uint64_t settled)
     if (err != ERR_OK)
         return err;
     shared->refused = (struct mark_gap){0};
+    shard->has_unsaved_loss = false;
     shard->saved_deleted = shard->checkpoint.deleted;
     shard->checkpoint.open = false;
     shard->owned = true;

@@ -17,14 +17,17 @@
 #ifndef CLIENT_UPLINK_SEND_UPLINK_SHARD_H
 #define CLIENT_UPLINK_SEND_UPLINK_SHARD_H
 
-#include "client/uplink/send/uplink_source.h"
+#include "client/uplink/send/uplink_receipt.h"
+#include "client/uplink/uplink_config.h"
 #include "client/uplink/uplink_spans.h"
 #include "storage/base/rand.h"
 #include "storage/block/removal.h"
 
 /** The state that all shards of a sender share. */
 struct uplink_shared {
-    struct uplink_source *source; /* Borrowed. */
+    struct uplink_source *source;       /* Borrowed. */
+    const struct uplink_config *config; /* Borrowed. */
+    struct uplink_receipt receipt;
     struct mark_key key;
     bool wants_deletes, wants_pruning;
     bool can_verify;
@@ -56,7 +59,9 @@ struct uplink_shard {
     struct mark_reply reply; /* The mark as it was last seen. */
     struct reader deletes;   /* The mark's tombstones, from the first that may not be done. */
     struct reader removals;  /* The mark's removals, from the first that may not be done. */
-    uint64_t saved_deleted;  /* The value of uplink_spans.deleted in the saved mark. */
+    /* The saved mark does not yet account for what the target has lost. */
+    bool has_unsaved_loss;
+    uint64_t saved_deleted; /* The value of uplink_spans.deleted in the saved mark. */
     /* The uplink had sent nothing when the deletes up to this log index were made. */
     uint64_t unsent_upto;
     /* The highest log index that any span has had. A pass that ended at a lower one could send an
@@ -89,6 +94,9 @@ MUST_CHECK enum err uplink_shard_prepare(struct uplink_shard *shard);
 MUST_CHECK enum err uplink_shard_poll(struct uplink_shard *shard);
 /** Read a loaded mark again, only to see its latest deletes. A conflict is ERR_SEQUENCE. */
 MUST_CHECK enum err uplink_shard_refresh(struct uplink_shard *shard);
+
+/** Record that the target has been verified, so that nothing of it is suspect. */
+void uplink_shard_trust(struct uplink_shard *shard);
 
 /** Become the mark's owner, unless this sender already is. A conflict is ERR_SEQUENCE. */
 MUST_CHECK enum err uplink_shard_own(struct uplink_shard *shard);

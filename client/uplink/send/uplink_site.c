@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <unistd.h>
 
+#include "client/common/protocol/level.h"
 #include "client/lib/client_policy.h"
 #include "client/lib/query.h"
 #include "client/uplink/uplink_record.h"
@@ -89,11 +90,22 @@ enum err uplink_site_open(struct uplink_site *site, const struct local_site *nod
     }
     history[0] = site->m->io->cluster; /* It is constant once the client is open. */
     history[1] = atomic_load_explicit(&site->m->io->site_era, memory_order_relaxed);
-    site->source = (struct uplink_source){&ops, site->storage.text, io_shards(site->m->io),
-                                          key_hash(history, sizeof history) | 1, site->host};
+    site->source = (struct uplink_source){&ops,
+                                          site->storage.text,
+                                          io_shards(site->m->io),
+                                          key_hash(history, sizeof history) | 1,
+                                          site->host,
+                                          false};
+    uplink_site_note_level(site,
+                           atomic_load_explicit(&site->m->io->site_level, memory_order_relaxed));
     if (gethostname(site->host, sizeof site->host - 1) != 0)
         (void)snprintf(site->host, sizeof site->host, "gateway");
     return ERR_OK;
+}
+
+void uplink_site_note_level(struct uplink_site *site, uint32_t level)
+{
+    site->source.has_journals |= level >= LEVEL_RECEIPTS;
 }
 
 void uplink_site_close(struct uplink_site *site)

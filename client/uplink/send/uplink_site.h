@@ -38,4 +38,7 @@ void uplink_site_close(struct uplink_site *site);
  * respond. */
 bool uplink_site_has_moved(struct uplink_site *site, const char *database);
 
+/** Take note of the site's feature level, which a connection reports only when it is opened. */
+void uplink_site_note_level(struct uplink_site *site, uint32_t level);
+
 #endif

@@ -22,8 +22,9 @@ struct uplink_source {
     const struct uplink_source_ops *ops;
     const char *storage; /* The storage name of the database. */
     uint32_t shards;
-    uint64_t history; /* Never 0. It changes when the site is restored or recovered. */
-    const char *host; /* The name of this machine. */
+    uint64_t history;  /* Never 0. It changes when the site is restored or recovered. */
+    const char *host;  /* The name of this machine. */
+    bool has_journals; /* The site has LEVEL_RECEIPTS, so no gateway is rolled back. */
 };
 
 struct uplink_source_ops {

@@ -44,6 +44,7 @@ struct remote_connection_events {
 struct remote_connection_site {
     uint64_t cluster;
     uint32_t generation, shards;
+    uint32_t node_level; /* The feature level that the node supports. */
 };
 
 /** A request. While the node reports a transient error, it is retried for up to

@@ -59,7 +59,8 @@ struct remote {
     struct pace pace;
     struct remote_connection *conn; /* Owned. */
     uint32_t shard_count;
-    uint64_t token; /* From the center's registry; 0 if it has given none. */
+    uint32_t node_level; /* The feature level that the connected node supports. */
+    uint64_t token;      /* From the center's registry; 0 if it has given none. */
     uint64_t producer;
     uint32_t epoch;
 

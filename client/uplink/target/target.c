@@ -251,6 +251,19 @@ enum err target_register(struct target *target, const struct registry_request *r
     return conclude(target, settled, target->ops->registry(target, request, response, ret_source));
 }
 
+enum err target_receipt(struct target *target, uint64_t key, const struct target_receipt *receipt,
+                        struct target_receipts *ret_found)
+{
+    enum err err = receipt != NULL ? target_drain(target) : ERR_OK;
+
+    *ret_found = (struct target_receipts){0};
+    if (err != ERR_OK || target->ops->receipt == NULL)
+        return err;
+    CHECK(target->state.claimed);
+    return conclude(target, target->state.settled,
+                    target->ops->receipt(target, key, receipt, ret_found));
+}
+
 enum err target_fail(struct target *target, enum err err)
 {
     return conclude(target, target->state.settled, err);

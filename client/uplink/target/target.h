@@ -124,6 +124,17 @@ struct target_page {
     uint32_t first, count;         /* The rows of `columns` that belong to the page. */
 };
 
+/** What a shard of the center has stored of an uplink's progress (uplink_receipt.h). */
+struct target_receipt {
+    uint64_t stamp;  /* The shard has all pages up to this stamp; 0 if there is no receipt. */
+    int64_t edge_ns; /* Later pages count rows before this time as late. */
+};
+
+/** The least and the greatest of each member, among all shards. */
+struct target_receipts {
+    struct target_receipt oldest, newest;
+};
+
 struct target;
 
 /** What an implementation or a test provides for the target_ functions of the same names. `erase`
@@ -140,11 +151,13 @@ struct target_ops {
     enum err (*remove)(struct target *target, const struct removal *removal, uint64_t *ret_kept);
     enum err (*query)(struct target *target, const struct query *query,
                       struct millrace_result *result);
-    /* These two are NULL unless the target is a site. */
+    /* These three are NULL unless the target is a site. */
     enum err (*queries)(struct target *target, const struct query *queries, uint32_t count,
                         struct millrace_result *results);
     enum err (*registry)(struct target *target, const struct registry_request *request,
                          struct bytes *response, struct registry_source *ret_source);
+    enum err (*receipt)(struct target *target, uint64_t key, const struct target_receipt *receipt,
+                        struct target_receipts *ret_found);
     void (*interrupt)(struct target *target);
     void (*free)(struct target *target);
 };
@@ -231,6 +244,12 @@ MUST_CHECK enum err target_queries(struct target *target, const struct query *qu
  * *ret_source borrows from it. */
 MUST_CHECK enum err target_register(struct target *target, const struct registry_request *request,
                                     struct bytes *response, struct registry_source *ret_source);
+
+/** Read the receipts that the center has under a key. Unless `receipt` is NULL, drain first, and
+ * then replace them. A center that keeps none reports zeros. This needs a claim. */
+MUST_CHECK enum err target_receipt(struct target *target, uint64_t key,
+                                   const struct target_receipt *receipt,
+                                   struct target_receipts *ret_found);
 
 /** End the claim and back off, as after an error of the target. Returns `err`. */
 MUST_CHECK enum err target_fail(struct target *target, enum err err);

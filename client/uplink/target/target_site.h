@@ -19,4 +19,7 @@ bool target_site_takes_reports(struct target *target);
 /** Queue a report for such a target. It has no response, so it cannot fail or delay any rows. */
 void target_site_report(struct target *target, struct slice report);
 
+/** The same for the payload of a FRAME_PROGRESS. It is dropped if the node is too old for it. */
+void target_site_progress(struct target *target, struct slice progress);
+
 #endif

@@ -8,7 +8,7 @@
  *
  * LIMITS   Each worker sends one request every two seconds, with at most 1 MiB of summaries. A
  *          connection that ends before its summary was sent adds one.
- * Memory   Such a connection keeps its last summary, since a new leader needs it again.
+ * Memory   Such a connection keeps its last summary and watermarks, since a new leader needs them.
  * Thread   The worker's.
  */
 #ifndef NODE_API_PORTS_NATIVE_FLEET_H
@@ -35,6 +35,10 @@ void native_fleet_registered(struct native_conn *conn, struct slice request, str
 void native_fleet_heard(struct native_conn *conn);
 /** Serve SITE_REPORT, which gets a response only if it is refused. */
 void native_fleet_report(struct native_conn *conn, uint64_t number, struct slice payload);
+/** The same for PROGRESS. */
+void native_fleet_progress(struct native_conn *conn, uint64_t number, struct slice payload);
+/** Check a FLEET request. A reader may see the watermarks of its database. ERR_DENIED. */
+MUST_CHECK enum err native_fleet_check(const struct native_conn *conn, struct slice payload);
 /** Free the source of a connection, if it has one. */
 void native_fleet_leave(struct native_conn *conn);
 void native_fleet_tick(struct native_server *server, uint64_t now_ms);

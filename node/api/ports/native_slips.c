@@ -3,11 +3,13 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "client/common/protocol/level.h"
 #include "client/common/protocol/message.h"
 #include "client/common/protocol/policy.h"
 #include "client/common/protocol/verbatim.h"
 #include "node/query/executor/query_task.h"
 #include "node/query/influxql/plan/influxql_slips.h"
+#include "node/worker/node.h"
 #include "node/worker/router_request.h"
 #include "storage/block/tombstone.h"
 #include "storage/text/epoch.h"
@@ -283,10 +285,16 @@ void native_slips_delete(struct native_conn *conn, const struct native_frame *he
     struct message_delete message;
     struct tombstone tombstone;
     struct bytes texts = {0};
+    enum err err = message_get_delete(payload->bytes, payload->size, &message);
 
+    /* The shard's leader may be of a release that knows no receipts for rows. */
+    if (err == ERR_OK && message.receipt.source != 0 &&
+        node_level(conn->server->worker->node) < LEVEL_RECEIPTS) {
+        frame_conn_send(&conn->frames, FRAME_DELETE_OK, header->request, NULL);
+        return;
+    }
     /* Only uplinks send the other forms, and the shard rejects what is malformed. */
-    if (message_get_delete(payload->bytes, payload->size, &message) != ERR_OK ||
-        message.is_removal ||
+    if (err != ERR_OK || message.is_removal || message.receipt.source != 0 ||
         tombstone_get(message.tombstone.data, message.tombstone.size, &tombstone) != ERR_OK ||
         tombstone_is_wide(&tombstone)) {
         native_forward(conn, header, payload);

@@ -57,6 +57,12 @@ static bool carry(const struct fill *fill, uint64_t *bits)
     return true;
 }
 
+bool fill_is_unknown(const struct fill *fill, int64_t start_ns)
+{
+    return (fill->has_end && start_ns >= fill->end_ns) ||
+           series_unknown_has(fill->unknown, start_ns);
+}
+
 /* Compute the value of an empty window, and return its presence code, which is 0 for null. */
 static uint8_t fill_window(const struct fill *fill, int64_t time_ns, uint64_t *bits)
 {
@@ -66,7 +72,7 @@ static uint8_t fill_window(const struct fill *fill, int64_t time_ns, uint64_t *b
     if (fill->rule.kind == FILL_VALUE)
         return fill_value(&fill->rule, fill->type, bits);
     *bits = fill->previous;
-    if (series_unknown_has(fill->unknown, time_ns))
+    if (fill_is_unknown(fill, time_ns))
         return 0;
     if (fill->rule.kind == FILL_CARRY)
         return carry(fill, bits);

@@ -38,6 +38,9 @@ struct fill {
     int64_t from_ns, to_ns;
     int64_t start_ns; /* With a start value, filling starts here instead of at `from_ns`. */
     const struct series_run *unknown; /* Borrowed: the unknown periods of the series, or NULL. */
+    /* If `has_end`, no value is carried into windows that begin at `end_ns` or later. */
+    bool has_end;
+    int64_t end_ns;
 
     struct series_cursor cursor;
     const struct series_run *start; /* Borrowed. */
@@ -50,6 +53,9 @@ struct fill {
 /** Convert the number of a rule to a value of `type`. It becomes "" as a string, and false as a
  * boolean. Returns its presence code (points.h). */
 uint8_t fill_value(const struct fill_rule *rule, unsigned type, uint64_t *ret_bits);
+
+/** Whether no value may be carried into a window. */
+bool fill_is_unknown(const struct fill *fill, int64_t start_ns);
 
 /** Start reading a column of a series, which stays borrowed. `start` is NULL, or holds the start
  * value: the last one before `start_ns`, which must then be a real bound. */

@@ -119,6 +119,7 @@ struct job_lookup {
      * than JOB_OPTIONAL_FIELDS fields. */
     bool is_optional;
     bool rollups;    /* Include the continuous queries. */
+    bool watermarks; /* Include the watermarks of the sites that send to this one. */
     bool keeps_time; /* Do not restart the clock of limits.query_time. */
 };
 

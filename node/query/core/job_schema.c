@@ -70,6 +70,20 @@ const struct job_field *job_schema_typed(const struct job_table *table, const ch
     return field;
 }
 
+struct watermarks_end job_schema_end(const struct job_schema *schema, const char *storage,
+                                     const char *const *databases, const struct tag *tags,
+                                     uint32_t count)
+{
+    const char *const only[] = {storage, NULL};
+    struct watermarks_end end = WATERMARKS_NO_END;
+
+    if (schema == NULL || schema->watermarks == NULL)
+        return end;
+    for (databases = databases != NULL ? databases : only; *databases != NULL; databases++)
+        watermarks_find(schema->watermarks, *databases, tags, count, &end);
+    return end;
+}
+
 static bool find_policies(const struct policy_list *list, struct slice name,
                           struct policy_state *ret_state)
 {

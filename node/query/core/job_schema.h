@@ -11,6 +11,7 @@
 #define NODE_QUERY_CORE_JOB_SCHEMA_H
 
 #include "client/common/protocol/message.h"
+#include "client/common/protocol/watermarks.h"
 
 struct job_database {
     struct message_database_info info; /* A NUL follows its name. */
@@ -42,7 +43,15 @@ struct job_schema {
     uint32_t table_count;
     /* The encoded continuous queries (rollup_list.h), if the lookup included them. */
     struct slice rollups;
+    /* NULL unless the lookup included them, and the site is a center (watermarks.h). */
+    const struct watermarks *watermarks;
 };
+
+/** Find where the values of a series end. `databases` is NULL, or replaces `storage` with a list
+ * that ends with NULL. `schema` may be NULL. */
+struct watermarks_end job_schema_end(const struct job_schema *schema, const char *storage,
+                                     const char *const *databases, const struct tag *tags,
+                                     uint32_t count);
 
 /** Wrap databases in a list for resolving policy names. The list borrows them. */
 struct policy_list job_schema_policies(const struct job_database *databases, uint32_t count);

@@ -28,9 +28,10 @@ struct period_finder {
     char *text; /* Owned: the strings of the list, in its order. */
     uint32_t text_size, text_capacity;
 
-    const struct row_run *run;       /* The rows that are being added, or NULL. */
-    int64_t until_ns;                /* When the first of the keys stops holding. */
-    uint8_t truth[SCAN_VECTOR_ROWS]; /* The condition, for the rows that have all keys. */
+    struct watermarks_end watermarks; /* Those of the current series. */
+    const struct row_run *run;        /* The rows that are being added, or NULL. */
+    int64_t until_ns;                 /* When the first of the keys stops holding. */
+    uint8_t truth[SCAN_VECTOR_ROWS];  /* The condition, for the rows that have all keys. */
     uint64_t cells[QUERY_FIELDS_MAX];
     struct key keys[];
 };
@@ -189,8 +190,11 @@ static enum err take_keys(struct period_finder *finder, int64_t time_ns)
 static inline int64_t end_of_value(const struct period_finder *finder, int64_t time_ns)
 {
     int64_t max_age_ns = finder->rule.max_age_ns;
+    int64_t limit_ns = max_i64(watermarks_limit(finder->watermarks, time_ns), time_ns);
 
-    return max_age_ns == 0 || time_ns > INT64_MAX - max_age_ns ? INT64_MAX : time_ns + max_age_ns;
+    return max_age_ns == 0 || time_ns > INT64_MAX - max_age_ns
+               ? limit_ns
+               : min_i64(time_ns + max_age_ns, limit_ns);
 }
 
 /* End the open period if a key has stopped holding before this time. */
@@ -202,10 +206,12 @@ static inline enum err pass_time(struct period_finder *finder, int64_t time_ns)
 
 /* ---- Rows ---------------------------------------------------------------------------------- */
 
-enum err period_finder_begin(struct period_finder *finder, const struct series_walk_start *starts)
+enum err period_finder_begin(struct period_finder *finder, const struct series_walk_start *starts,
+                             struct watermarks_end watermarks)
 {
     enum err err;
 
+    finder->watermarks = watermarks;
     finder->list.count = finder->text_size = 0;
     finder->until_ns = INT64_MAX;
     for (uint32_t i = 0; i < finder->rule.key_count; i++) {
@@ -240,7 +246,7 @@ static inline enum err take_row(struct period_finder *finder, uint32_t row)
     }
     if (err != ERR_OK || (values == 0 && finder->until_ns > time_ns))
         return err;
-    if (values == count && finder->condition != NULL)
+    if (values == count && finder->condition != NULL && finder->until_ns > time_ns)
         return set_value(finder, time_ns, scan_value_bool(finder->truth[row]));
     return take_keys(finder, time_ns);
 }

@@ -47,9 +47,10 @@ MUST_CHECK enum err period_finder_new(struct job_env *env, const struct period_r
                                       struct period_finder **ret_finder);
 void period_finder_free(struct period_finder *finder); /* NULL is allowed. */
 
-/** Begin a series, with the start of each key. */
+/** Begin a series, with the start of each key. No value holds beyond its watermarks. */
 MUST_CHECK enum err period_finder_begin(struct period_finder *finder,
-                                        const struct series_walk_start *starts);
+                                        const struct series_walk_start *starts,
+                                        struct watermarks_end watermarks);
 /** Add 1 to SCAN_VECTOR_ROWS rows within the range, whose times ascend strictly. Their first
  * columns are the value and then the marker of each key. Nothing stays borrowed. */
 MUST_CHECK enum err period_finder_add(struct period_finder *finder, const struct row_run *run);

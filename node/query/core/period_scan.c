@@ -10,7 +10,8 @@ static const char WHAT[] = "the periods of run()";
 
 struct period_scan {
     struct period_task task;
-    struct arena arena; /* Owns the arrays. */
+    const char *database; /* Borrowed: that of the task's query. */
+    struct arena arena;   /* Owns the arrays. */
 
     /* The walk's columns are the value and the marker of each key, and then those of the calls. Its
      * lookbacks are the keys, and then two for each increase. */
@@ -270,8 +271,9 @@ static enum err add_run(struct period_scan *scan, const struct row_run *run, uin
     return err == ERR_OK ? summarize(scan, run, before, run->count) : err;
 }
 
-static enum err begin_series(struct period_scan *scan)
+static enum err begin_series(struct period_scan *scan, const struct job_env *env)
 {
+    const struct order_tags *tags = series_walk_tags(scan->walk);
     const struct series_walk_start *starts = series_walk_starts(scan->walk);
     struct series_walk_counter *counter = scan->counters;
     uint32_t lookback = scan->key_count;
@@ -288,7 +290,9 @@ static enum err begin_series(struct period_scan *scan)
         scan->lines[i].counter = &counter++->state;
         lookback += 2;
     }
-    return period_finder_begin(scan->finder, starts);
+    return period_finder_begin(
+        scan->finder, starts,
+        job_schema_end(env->schema, scan->database, NULL, tags->tags, tags->count));
 }
 
 static enum err end_series(struct period_scan *scan, uint64_t *work)
@@ -327,7 +331,7 @@ enum err period_scan_step(struct period_scan *scan, struct job_env *env, struct 
     if (next == WALK_END)
         step->next = JOB_DONE;
     if (next == WALK_SERIES)
-        return begin_series(scan);
+        return begin_series(scan, env);
     return next == WALK_ROWS ? add_run(scan, &run, &step->work) : ERR_OK;
 }
 
@@ -365,6 +369,7 @@ enum err period_scan_new(struct job_env *env, const struct period_task *task,
     if (scan == NULL)
         return env->memory.refused;
     scan->task = *task;
+    scan->database = task->query->database;
     scan->arena = (struct arena){.memory = &env->memory, .what = WHAT};
     scan->memory = (struct summary_memory){.limit = env->memory.limit, .reserve = reserve};
     err = make_plan(scan);

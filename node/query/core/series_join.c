@@ -1,6 +1,5 @@
 #include "node/query/core/series_join.h"
 
-#include "node/query/core/series_unknown.h"
 #include "storage/base/check.h"
 
 static bool take_points(struct arena *arena, uint32_t capacity, struct points *points)
@@ -37,8 +36,20 @@ enum err series_join_init(struct series_join *join, struct arena *arena)
     return taken ? ERR_OK : arena->memory->refused;
 }
 
+/* Where a fill ends. Its last value decides whether a closed watermark applies. */
+static void set_end(struct fill *fill, const struct series_run *earliest,
+                    const struct series_run *start, struct watermarks_end watermarks)
+{
+    const struct series_run *last = earliest != NULL ? earliest->earlier : start;
+
+    fill->end_ns = watermarks_limit(
+        watermarks, last != NULL ? series_set_time(last, last->count - 1) : INT64_MIN);
+    fill->has_end = fill->end_ns != INT64_MAX &&
+                    (fill->rule.kind == FILL_PREVIOUS || fill->rule.kind == FILL_CARRY);
+}
+
 void series_join_begin(struct series_join *join, const struct series_set *set,
-                       const struct series *series)
+                       const struct series *series, struct watermarks_end watermarks)
 {
     DCHECK(join->input_count <= set->column_count);
     for (uint32_t i = 0; i < join->input_count; i++) {
@@ -47,6 +58,7 @@ void series_join_begin(struct series_join *join, const struct series_set *set,
 
         input->fill.unknown =
             input->unknown_column > 0 ? series->columns[input->unknown_column] : NULL;
+        set_end(&input->fill, series->columns[i], series_join_start(input, series), watermarks);
         fill_begin(&input->fill, series->columns[i], series_join_start(input, series),
                    join->descending);
         for (uint32_t at = 0; at < input->rule_count; at++) {
@@ -106,7 +118,7 @@ static void close_gaps(const struct series_join *join, struct series_input *inpu
         input->previous_code = fill_value(&join->gaps, points->type, &input->previous);
     for (uint32_t row = 0; row < join->rows; row++) {
         if (!points->present[row]) {
-            if (series_unknown_has(input->fill.unknown, join->times_ns[row]))
+            if (fill_is_unknown(&input->fill, join->times_ns[row]))
                 input->previous_code = 0;
             points->present[row] = input->previous_code;
             points->bits[row] = input->previous;

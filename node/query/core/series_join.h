@@ -14,6 +14,7 @@
 #ifndef NODE_QUERY_CORE_SERIES_JOIN_H
 #define NODE_QUERY_CORE_SERIES_JOIN_H
 
+#include "client/common/protocol/watermarks.h"
 #include "node/query/core/fill.h"
 #include "storage/query/transform.h"
 
@@ -58,9 +59,10 @@ static inline const struct series_run *series_join_start(const struct series_inp
 
 /** Allocate the join's buffers from the arena. ERR_LIMIT, ERR_BUSY, ERR_NO_MEMORY. */
 MUST_CHECK enum err series_join_init(struct series_join *join, struct arena *arena);
-/** Start on a series. The set stays borrowed, and must not change. */
+/** Start on a series. The set stays borrowed, and must not change. A previous value is not
+ * carried beyond the watermarks. */
 void series_join_begin(struct series_join *join, const struct series_set *set,
-                       const struct series *series);
+                       const struct series *series, struct watermarks_end watermarks);
 /** Compute the next run. This reads at most one run of each input, so the result may be empty.
  * Returns false at the end of the series. */
 bool series_join_next(struct series_join *join);

@@ -382,6 +382,11 @@ void series_walk_begin_counter(const struct series_walk *walk, uint32_t lookback
     CHECK(err == ERR_OK); /* Nothing before the range is passed on or refused. */
 }
 
+const struct order_tags *series_walk_tags(const struct series_walk *walk)
+{
+    return &walk->tags;
+}
+
 struct slice series_walk_group(const struct series_walk *walk)
 {
     return walk->group;

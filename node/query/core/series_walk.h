@@ -87,6 +87,8 @@ const struct series_walk_start *series_walk_starts(const struct series_walk *wal
 void series_walk_begin_counter(const struct series_walk *walk, uint32_t lookback,
                                const struct summary_call *call,
                                struct series_walk_counter *counter);
+/** All tags of the current series, borrowed until the next call of series_walk_next(). */
+const struct order_tags *series_walk_tags(const struct series_walk *walk);
 /** The key of the current series' group (order_key.h), borrowed until the next series. */
 struct slice series_walk_group(const struct series_walk *walk);
 

@@ -65,6 +65,7 @@ struct time_weighted {
     bool is_writing;
     uint32_t group, window;
     int64_t until_ns; /* The series has been accounted for from this time on. */
+    struct watermarks_end watermarks;
     struct order_key series;
     char series_buffer[ORDER_KEY_MAX];
 
@@ -120,6 +121,8 @@ static enum err enter_series(struct time_weighted *job, struct source *source)
     job->window = 0;
 
     tags = row_reader_series_tags(source->reader, 0);
+    job->watermarks = job_schema_end(job->result.env->schema, job->result.request->query.database,
+                                     job->task.rules[0]->databases, tags->tags, tags->count);
     job->parts.tag_count = tags->count;
     memcpy(job->parts.tags, tags->tags, tags->count * sizeof *tags->tags);
     key = order_key_write(&job->parts, &job->result.request->query, job->key_buffer);
@@ -218,6 +221,7 @@ static enum err take_rows(struct time_weighted *job, struct source *source)
             job->until_ns = min_i64(job->until_ns, from_ns);
         if (has_value && max_age_ns > 0)
             job->until_ns = min_i64(job->until_ns, windows_shift(time_ns, 1, max_age_ns));
+        job->until_ns = min_i64(job->until_ns, watermarks_limit(job->watermarks, time_ns));
         if (has_value && from_ns < job->until_ns)
             err = hold(job, scan_value_at(run->columns, source->at), from_ns);
         source->at += !has_value || from_ns >= job->until_ns;

@@ -5,7 +5,8 @@
  *     series b                |     1-----|--         |  2--        one of its series, or until it
  *                            from       window       window  end    reaches its maximum age.
  *
- * A staleness marker also ends a value, even if it is the last row before the range.
+ * A staleness marker also ends a value, even if it is the last row before the range. At a center,
+ * so does the watermark of its site (watermarks.h).
  *
  * The end is that of the time range, or now if that is earlier. A window's mean is the area under
  * the lines of all series of its group, divided by their length. Its time in a state is the length

@@ -29,8 +29,9 @@ struct schema_lookup {
     struct err_note outcome;
     struct job_database *databases; /* Owned, with their names. */
     uint32_t database_count;
-    struct table_list *tables; /* Reference-counted. NULL if no tables were wanted. */
-    struct bytes rollups;      /* A copy of their list, if it was wanted. */
+    struct table_list *tables;     /* Reference-counted. NULL if no tables were wanted. */
+    struct bytes rollups;          /* A copy of their list, if it was wanted. */
+    struct watermarks *watermarks; /* Reference-counted, or NULL. */
     /* Private: */
     struct worker *origin;
     struct schema_lookup *next;

@@ -27,6 +27,7 @@ enum err alarm_rows_look_up(struct alarm_rows *rows, struct job_env *env, const 
     env->lookup = (struct job_lookup){.database = database,
                                       .permissions = {data, split},
                                       .tables = {data + split, rows->lookup.size - split},
+                                      .watermarks = true,
                                       .keeps_time = true};
     return ERR_OK;
 }

@@ -14,6 +14,8 @@
  * arrives after a newer one of its series is left to alarm_late.h. A row from the future waits for
  * its time, since it would hide all rows until then. The result names such a series.
  *
+ * CENTERS  No time passes for a track beyond the watermark of its site (watermarks.h). In an alarm
+ *          for silence, later rows wait for it too, since those between may not have arrived yet.
  * LABELS   An alert has the labels of its rule, and the tags of its series under their converted
  *          names (metric_name.h). A name that is taken gets an underscore appended.
  * Limits   ALARM_SERIES_MAX series. A backlog is followed for its last ALARM_RECENT_MS, and for
@@ -54,7 +56,10 @@ struct alarm_series {
     bool is_ahead;             /* It has a later one. */
     bool is_future;            /* That is over ALARM_AHEAD_MS after the site's time. */
     bool is_behind;            /* Its rows have to be read. */
-    bool is_late_alert;        /* It is not a series, but the late alert of one (alarm_late.h). */
+    bool has_watermarks;       /* `watermarks` is set. */
+    bool is_deferred;          /* Its seed lies beyond them, so earlier rows may be unread. */
+    struct watermarks_end watermarks;
+    bool is_late_alert;    /* It is not a series, but the late alert of one (alarm_late.h). */
     bool is_renewed;       /* That alert has new excursions, so it fires anew if it still does. */
     bool needs_checkpoint; /* Otherwise, a successor would take those for its own. */
     uint32_t late;         /* 1 + its number in alarm_late.c; 0: it has none. */

@@ -35,8 +35,9 @@ struct alarm_scan {
     uint32_t capacity; /* Of result.series. */
     enum alarm_stage stage;
     struct job_memory *memory;
-    struct alarm_late *late; /* Owned. NULL: late rows are not checked. */
-    bool repeats;            /* A predecessor has decided alerts for this evaluation time. */
+    const struct job_env *env; /* Borrowed, for its schema. */
+    struct alarm_late *late;   /* Owned. NULL: late rows are not checked. */
+    bool repeats;              /* A predecessor has decided alerts for this evaluation time. */
 
     struct alarm_rows rows;
     struct alarm_fields fields;

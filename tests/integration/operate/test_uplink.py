@@ -303,7 +303,7 @@ def test_either_end_is_restored_while_the_gateway_runs(make_cluster, tmp_path):
 
         restore(center, tmp_path / "center", "center-2")
         site.wait_equal()
-        gateway.wait_said("the last verification had")
+        gateway.wait_said("the center has them all")
 
         # The new rows get log indexes that the gateway has counted as sent before.
         kept = site.export()

@@ -8,6 +8,8 @@ from zoneinfo import ZoneInfo
 import pytest
 
 from harness import ROOT, SEED, must
+from harness.reporting_site import ReportingSite
+from harness.uplink import Center, wait_watermark
 from .test_sql import db, server, site  # noqa: F401
 
 MARKER = {"float": "0x7ff0000000000002"}
@@ -354,3 +356,20 @@ def test_shifts_are_pushed_down(attach):
     sql(f"SET plan_cache_mode = force_generic_plan; PREPARE shifts(text) AS {query.format('$1')}")
     for text in ("Europe/Berlin", "2024-01-01 06:00"):
         assert "GROUP BY time(" in sql.plan(f"EXECUTE shifts('{text}')")
+
+
+def test_the_values_of_a_site_end_at_its_watermark(server, make_cluster):  # noqa: F811
+    center = Center(make_cluster(nodes=1, shards=2, workers=1))
+    with ReportingSite(center.cluster.nodes[0]) as plant:
+        plant.claim("a,b")
+        plant.send_watermark(100_000)
+        wait_watermark(center, r"site=a\,b", 1)
+    center.write("\n".join(f't,site={name} state="{state}" {second}000000000' for name in (r"a\,b", "c")
+                           for second, state in ((10, "run"), (150, "stop"))))
+    query = server.new_database()
+    query("CALL millrace.attach(%s, 'fleet')", center.cluster.natives())
+    for function in ("held", "held_runs"):
+        assert query(periods(function, "state", 0, 200, matching="""'{"site": "a,b"}'""")) == [("run", 10, 100)]
+        assert query(periods(function, "state", 160, 200, matching="""'{"site": "a,b"}'""")) == []
+        assert query(periods(function, "state", 0, 200, matching="""'{"site": "c"}'""")) == [
+            ("run", 10, 150), ("stop", 150, 200)]

@@ -296,7 +296,8 @@ static void send_row(struct gateway *gateway)
     }
     if (page.rows > 0 &&
         uplink_identity_write(&gateway->identity,
-                              &(struct target_page){slice_from_text("t"), &page, 0, 1}) == ERR_OK)
+                              &(struct target_page){slice_from_text("t"), &page, 0, 1},
+                              false) == ERR_OK)
         disk->is_sent[at] = disk->has_position = true;
     columns_fini(&page);
 }

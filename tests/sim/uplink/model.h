@@ -79,6 +79,7 @@ struct model {
     bool calm;            /* The storm is over: nothing fails or changes any more. */
     bool refuses_deletes; /* The center rejects all deletes as too large. */
     bool without_fence;
+    bool keeps_receipts; /* Otherwise the center is of an older release. */
     bool is_level_6;     /* The site puts bare tombstones into its marks. */
     const char *finding; /* A violation that the center has noticed as it happened. */
     uint64_t now_ns;
@@ -99,6 +100,7 @@ struct model {
     struct model_receipts {
         uint64_t index[MODEL_SHARDS_MAX][MODEL_SHARDS_MAX];
         int64_t time_ns[MODEL_SHARDS_MAX][MODEL_SHARDS_MAX];
+        struct target_receipt of_rows[MODEL_SHARDS_MAX];
     } receipts;
     uint32_t center_shards, generation;
     uint64_t epochs, fences[MODEL_SHARDS_MAX];

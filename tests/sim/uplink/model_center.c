@@ -1,5 +1,6 @@
 #include "storage/base/check.h"
 #include "storage/base/fault.h"
+#include "storage/base/integers.h"
 #include "tests/sim/uplink/model.h"
 
 enum { PAGES_IN_FLIGHT = 6 };
@@ -275,6 +276,30 @@ static enum err remove_rows(struct target *target, const struct removal *removal
     return err;
 }
 
+static enum err exchange_receipts(struct target *target, uint64_t key,
+                                  const struct target_receipt *receipt,
+                                  struct target_receipts *ret_found)
+{
+    struct model_gateway *gateway = gateway_of(target);
+    struct target_receipts found = {.oldest = {UINT64_MAX, INT64_MAX}};
+
+    (void)key;
+    for (uint32_t i = 0; i < model.center_shards && model.keeps_receipts; i++) {
+        struct target_receipt *stored = &model.receipts.of_rows[i];
+
+        if (check_link(gateway) != ERR_OK || model.fences[i] != gateway->epoch)
+            return err_set(ERR_UNAVAILABLE, "the claim has ended");
+        found.oldest.stamp = min_u64(found.oldest.stamp, stored->stamp);
+        found.oldest.edge_ns = min_i64(found.oldest.edge_ns, stored->edge_ns);
+        found.newest.stamp = max_u64(found.newest.stamp, stored->stamp);
+        found.newest.edge_ns = max_i64(found.newest.edge_ns, stored->edge_ns);
+        *ret_found = found;
+        if (receipt != NULL && !model_chance(10)) /* The shard responds before it has logged it. */
+            *stored = *receipt;
+    }
+    return ERR_OK;
+}
+
 const struct target_ops model_center_ops = {
     .claim = claim,
     .release = release,
@@ -283,4 +308,5 @@ const struct target_ops model_center_ops = {
     .wait = wait_for,
     .erase = erase,
     .remove = remove_rows,
+    .receipt = exchange_receipts,
 };

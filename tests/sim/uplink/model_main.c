@@ -2,7 +2,7 @@
  * model_main.c - millrace-uplink-sim: runs the sender of an uplink against the models of model.h.
  *
  *     millrace-uplink-sim FIRST COUNT [--without-fence | --without-removed-rows |
- *                                      --without-delete-once]
+ *                                      --without-delete-once | --without-journal]
  *
  * A seed is a storm and a calm. In the storm rows are written, late and again, deleted, merged and
  * expired; links break, requests fail, gateways crash and compete, and either end may be restored.
@@ -85,8 +85,8 @@ static void verify(struct model_gateway *gateway)
         for (uint32_t i = 0; i < MODEL_SERIES; i++)
             differs |= site.at[i][second] != 0 && site.at[i][second] != model.center.at[i][second];
         if (differs)
-            gateway->ranges[verified->range_count++] =
-                (struct uplink_range){second * NS_PER_S, (second + 1) * NS_PER_S};
+            gateway->ranges[verified->range_count++] = (struct uplink_range){
+                second * NS_PER_S, (second + 1) * NS_PER_S, UPLINK_JOURNAL_ALL_TABLES, false};
     }
     gateway->verifying = true;
 }
@@ -329,7 +329,8 @@ static void set_up(uint64_t seed)
     story.values = ARCHIVE_VALUE;
     story.busy = 1 + model_below(4);
     story.restores_site = model_chance(8);
-    story.restores_center = model_chance(5);
+    story.restores_center = model_chance(3);
+    model.keeps_receipts = !model.without_fence && !model_chance(5);
     story.retains = model_chance(3);
     story.has_surplus = !model.config.forwards_deletes;
     model.cutoff_s = story.retains ? FIRST_CUTOFF_S : 0;
@@ -339,7 +340,8 @@ static void set_up(uint64_t seed)
         model.shards[i].applied = 1;
     for (struct model_gateway *g = model.gateways; g < model.gateways + MODEL_GATEWAYS; g++) {
         g->target = (struct target){.ops = &model_center_ops, .state = {.is_site = true}};
-        g->source = (struct uplink_source){&model_site_ops, "d", model.shard_count, 1, "gateway"};
+        g->source =
+            (struct uplink_source){&model_site_ops, "d", model.shard_count, 1, "gateway", true};
         restart(g);
     }
     for (uint32_t rows = model_below(40); rows > 0; rows--)
@@ -626,17 +628,19 @@ int main(int argc, char **argv)
     bool without_fence = strcmp(option, "--without-fence") == 0;
     bool without_rows = strcmp(option, "--without-removed-rows") == 0;
     bool without_once = strcmp(option, "--without-delete-once") == 0;
+    bool without_journal = strcmp(option, "--without-journal") == 0;
     uint64_t first, count, findings = 0, rows = 0, writes = 0;
 
-    if (argc != 3 + (without_fence || without_rows || without_once)) {
+    if (argc != 3 + (without_fence || without_rows || without_once || without_journal)) {
         fputs("usage: millrace-uplink-sim FIRST COUNT [--without-fence | --without-removed-rows | "
-              "--without-delete-once]\n",
+              "--without-delete-once | --without-journal]\n",
               stderr);
         return 2;
     }
-    CHECK(fault_arm(without_rows   ? "rule.removed_rows:broken:1"
-                    : without_once ? "rule.delete_once:broken:1"
-                                   : "") == ERR_OK);
+    CHECK(fault_arm(without_rows      ? "rule.removed_rows:broken:1"
+                    : without_once    ? "rule.delete_once:broken:1"
+                    : without_journal ? "rule.journal:broken:1"
+                                      : "") == ERR_OK);
     first = strtoull(argv[1], NULL, 10);
     count = strtoull(argv[2], NULL, 10);
     for (uint64_t seed = first; seed < first + count; seed++) {

@@ -509,6 +509,7 @@ static const struct form {
     {"SHOW TAG KEYS", INFLUXQL_SHOW_TAG_KEYS, NULL},
     {"SHOW TAG VALUES", INFLUXQL_SHOW_TAG_VALUES, NULL},
     {"SHOW USERS", INFLUXQL_SHOW_USERS, NULL},
+    {"SHOW WATERMARKS", INFLUXQL_SHOW_WATERMARKS, NULL},
     {"CREATE CONTINUOUS QUERY", INFLUXQL_CREATE_CONTINUOUS, NULL},
     {"CREATE DATABASE", INFLUXQL_CREATE_DATABASE, NULL},
     {"CREATE USER", INFLUXQL_REFUSED, by_role},
@@ -553,7 +554,7 @@ static bool next_word(const struct form *form, const struct form *first, size_t 
     return true;
 }
 
-/* The error lists the same words as that of InfluxDB, which has no frozen windows. */
+/* The error lists the same words as that of InfluxDB, which has no frozen windows or watermarks. */
 static void expect_words(const struct token *token, const struct form *first, size_t known)
 {
     char expected[ERR_DETAIL_MAX] = "", word[WORD_SIZE] = "", before[WORD_SIZE] = "";
@@ -561,7 +562,8 @@ static void expect_words(const struct token *token, const struct form *first, si
     for (const struct form *form = first; next_word(form, first, known, word); form++) {
         size_t used = strlen(expected);
 
-        if (strcmp(word, before) != 0 && (form == first || !is_about_frozen(form->kind)))
+        if (strcmp(word, before) != 0 && form->kind != INFLUXQL_SHOW_WATERMARKS &&
+            (form == first || !is_about_frozen(form->kind)))
             (void)snprintf(expected + used, sizeof expected - used, "%s%s", used > 0 ? ", " : "",
                            word);
         memcpy(before, word, sizeof word);
@@ -680,6 +682,7 @@ static enum err read_rest(struct token *token, struct influxql_statement *statem
             token_next(token);
         return ERR_OK;
     case INFLUXQL_SHOW_POLICIES:
+    case INFLUXQL_SHOW_WATERMARKS:
         return token_take(token, "ON") ? token_take_name(token, statement->database) : ERR_OK;
     case INFLUXQL_SHOW_GRANTS:
         return token_take_name(token, statement->name);

@@ -14,7 +14,7 @@ struct listing {
 
 static uint8_t roles_for(const struct influxql_statement *statement)
 {
-    if (influxql_statement_reads(statement))
+    if (influxql_statement_reads(statement) || statement->kind == INFLUXQL_SHOW_WATERMARKS)
         return ACCESS_READER;
     if (statement->kind < INFLUXQL_CREATE_DATABASE && statement->kind != INFLUXQL_SHOW_FROZEN)
         return ACCESS_READER | ACCESS_WRITER;

@@ -20,8 +20,9 @@ struct influxql_site {
     const struct job_database *databases; /* In order of first creation. */
     uint32_t count;
     uint32_t replicas;
-    const struct access_client *client; /* NULL if the client has all permissions. */
-    struct slice rollups;               /* As in struct job_schema. */
+    const struct access_client *client;  /* NULL if the client has all permissions. */
+    struct slice rollups;                /* As in struct job_schema. */
+    const struct watermarks *watermarks; /* Likewise. */
 };
 
 /** Find a database by its storage name. Returns NULL if there is none. */

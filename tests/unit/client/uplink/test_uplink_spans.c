@@ -136,3 +136,37 @@ Test(uplink_spans, a_join_keeps_a_pass_only_if_both_spans_have_it)
     uplink_spans_join(&spans, 0);
     cr_assert(spans.span[0].since == 5 && spans.span[0].upto == 0);
 }
+
+Test(uplink_spans, version_2_adds_repeats_and_the_journal)
+{
+    char buffer[256];
+    struct mark mark = read_mark(GOLDEN_DIR "/uplink_state_v2.bin", buffer, sizeof buffer);
+    struct mark written = {0};
+    struct bytes state = {0};
+
+    cr_assert_eq(uplink_spans_read(&spans, &mark), ERR_OK);
+    cr_assert(spans.span[0].repeat.upto == 500 && spans.span[0].repeat.tables == 6);
+    cr_assert(spans.span[0].repeat.fills && spans.span[1].repeat.upto == 0);
+    cr_assert(spans.known.count == 1 && spans.journal.live.entries[0].stamp == 1200);
+    cr_assert(spans.journal.late.count == 1 && spans.journal.late.entries[0].first_ns == -5);
+    cr_assert_eq(uplink_spans_write(&spans, &written, &state), ERR_OK);
+    cr_assert(slice_equal(written.state, mark.state));
+    mark.ranges[0].upto = 499;
+    cr_assert_eq(uplink_spans_read(&spans, &mark), ERR_INVALID, "the pass is not its repeat");
+    bytes_fini(&state);
+}
+
+Test(uplink_spans, a_repeat_keeps_where_its_span_had_been_also_in_a_join)
+{
+    uplink_spans_init(&spans);
+    spans.span[0].since = 90;
+    uplink_spans_repeat(&spans, (struct uplink_range){10, 20, 1, false}, 50);
+    uplink_spans_repeat(&spans, (struct uplink_range){20, 30, 2, true}, 40);
+    cr_assert(spans.count == 4 && spans.span[0].since == 90 && spans.span[3].since == 90);
+    cr_assert(spans.span[1].since == 50 && spans.span[1].repeat.upto == 90);
+    uplink_spans_join(&spans, 1);
+    cr_assert(spans.span[1].since == 40 && spans.span[1].repeat.upto == 90);
+    cr_assert(spans.span[1].repeat.tables == 3 && spans.span[1].repeat.fills);
+    uplink_spans_rewind(&spans, 10, 30);
+    cr_assert(spans.span[1].since == 0 && spans.span[1].repeat.upto == 0);
+}

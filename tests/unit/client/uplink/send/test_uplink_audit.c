@@ -9,6 +9,7 @@
 #define HOUR_NS INT64_C(3600000000000)
 
 static enum err outcome;
+static bool fills; /* The first range of the last verification overwrites nothing. */
 
 enum err local_site_open(const struct local_site *site, const struct millrace_options *options,
                          struct millrace **ret)
@@ -43,10 +44,10 @@ enum err uplink_verify_run(const struct uplink_verify *verify,
     return outcome;
 }
 
-static struct uplink_audit_result audit(enum uplink_doubt doubt, bool has_token)
+static struct uplink_audit_result audit(enum uplink_doubt doubt, bool knows_table)
 {
     struct uplink_config config = {.target = {.name = "hq", .database = "d", .to = "127.0.0.1:1"}};
-    struct uplink_status status = {.doubt = doubt, .has_token = has_token};
+    struct uplink_status status = {.doubt = doubt, .known.is_all = knows_table};
     struct local_site site = {0};
     struct uplink_audit_result result;
     struct uplink_audit *running;
@@ -55,28 +56,28 @@ static struct uplink_audit_result audit(enum uplink_doubt doubt, bool has_token)
     while (uplink_audit_result(running) == NULL)
         sched_yield();
     result = *uplink_audit_result(running);
+    fills = result.verified.ranges[0].fills;
     uplink_audit_free(running);
     return result;
 }
 
 Test(uplink_audit, the_weekly_one_leaves_the_corrections_and_deletes_of_the_center)
 {
-    struct uplink_audit_result result = audit(UPLINK_DOUBT_AGE, true);
+    struct uplink_audit_result result = audit(UPLINK_DOUBT_AGE, false);
 
     cr_assert(result.verified.range_count == 0 && result.verified.hours_left == 3);
-    result = audit(UPLINK_DOUBT_AGE, false);
-    cr_assert(result.verified.range_count == 1 && result.verified.hours_left == 2);
     cr_assert(!result.verified.is_unsure);
 }
 
-Test(uplink_audit, a_center_that_lost_rows_gets_what_differs_or_else_everything)
+Test(uplink_audit, a_center_that_lost_rows_gets_what_it_lacks_or_else_everything)
 {
-    struct uplink_audit_result result = audit(UPLINK_DOUBT_TARGET, true);
+    struct uplink_audit_result result = audit(UPLINK_DOUBT_TARGET, false);
 
-    cr_assert(result.verified.range_count == 4 && !result.resends_all);
-    cr_assert(result.verified.hours_left == 1 && result.verified.is_unsure);
+    cr_assert(result.verified.range_count == 2 && !result.resends_all && fills);
+    cr_assert(result.verified.hours_left == 2 && result.verified.is_unsure);
+    cr_assert_eq(audit(UPLINK_DOUBT_TARGET, true).verified.range_count, 0);
     outcome = ERR_DENIED;
-    result = audit(UPLINK_DOUBT_TARGET, true);
-    cr_assert(result.error.code == ERR_OK && result.resends_all);
-    cr_assert_eq(audit(UPLINK_DOUBT_AGE, true).error.code, ERR_DENIED);
+    result = audit(UPLINK_DOUBT_TARGET, false);
+    cr_assert(result.error.code == ERR_OK && result.resends_all && !fills);
+    cr_assert_eq(audit(UPLINK_DOUBT_AGE, false).error.code, ERR_DENIED);
 }

@@ -62,7 +62,7 @@ Test(uplink_fill, sends_exactly_what_is_missing_or_unguarded_and_counts_what_dif
 
     rand_init(&random, seed_of_run("uplink_fill"));
     for (int round = 0; round < 200; round++) {
-        struct uplink_guard guard = {10, (int64_t)rand_below(&random, 10), 5};
+        struct uplink_guard guard = {10, (int64_t)rand_below(&random, 10), 5, false};
         uint64_t kinds = 1 + rand_below(&random, 4), different = 0;
         bool may_compare = round % 10 != 0;
         struct columns page = {0};

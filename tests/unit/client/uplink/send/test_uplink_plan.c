@@ -77,3 +77,26 @@ Test(uplink_plan, pages_follow_the_capacity_within_limits)
     cr_assert_eq(uplink_plan_page_bytes(20000, false), 200000);
     cr_assert_eq(uplink_plan_page_bytes(UINT64_MAX, true), 1 << 20);
 }
+
+static struct uplink_progress progress_of_spans(void)
+{
+    struct uplink_progress progress = {INT64_MAX, INT64_MAX};
+
+    uplink_plan_progress(&spans, &progress);
+    return progress;
+}
+
+Test(uplink_plan, the_watermark_waits_for_a_backlog_but_not_for_late_rows)
+{
+    sent_at(1000 * S);
+    cr_assert(uplink_plan_split(&spans, 2000 * S, S));
+    spans.span[1].since = 50;
+    spans.span[1].sent_ns = 2000 * S;
+    cr_assert_eq(progress_of_spans().watermark_ns, 1000 * S);
+    spans.span[0].since = 40;
+    spans.span[0].sent_ns = 1999 * S;
+    cr_assert(progress_of_spans().watermark_ns == 2000 * S &&
+              progress_of_spans().written_ns == 1999 * S);
+    uplink_spans_repeat(&spans, (struct uplink_range){300 * S, 400 * S, 1, false}, 5);
+    cr_assert(progress_of_spans().watermark_ns == 300 * S && progress_of_spans().written_ns == 0);
+}
