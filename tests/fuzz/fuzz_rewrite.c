@@ -1,5 +1,5 @@
 /*
- * Decodes untrusted bytes as the progress of a rewrite, as a history, and as the value of --scale.
+ * Decodes untrusted bytes as the progress of a rewrite, a cursor, a history, and a scale.
  * Whatever is accepted must survive a round trip.
  */
 #include <stdlib.h>
@@ -27,6 +27,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     struct slice input = {size > 0 ? (const char *)data : "", size};
     struct rewrite_progress progress;
+    struct rewrite_cursor cursor;
     struct rewrite_entry entry;
     struct reader history;
     struct bytes out = {0};
@@ -34,6 +35,11 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     if (rewrite_record_get_progress(input, &progress) == ERR_OK) {
         rewrite_record_put_progress(&progress, &out);
         CHECK(rewrite_record_get_progress(bytes_text(&out), &progress) == ERR_OK);
+    }
+    bytes_clear(&out);
+    if (rewrite_record_get_cursor(input, &cursor)) {
+        rewrite_record_put_cursor(&cursor, &out);
+        CHECK(slice_equal(bytes_text(&out), input));
     }
     bytes_clear(&out);
     if (rewrite_record_get_history(input, &history) == ERR_OK) {

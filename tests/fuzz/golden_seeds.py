@@ -53,7 +53,7 @@ def seeds(golden):
                  "meta_v9", "meta_v10", "meta_v10_editor"):
         yield "meta", name, (golden / f"{name}.bin").read_bytes()
     yield "backup", "schedule", (golden / "backups_v1.json").read_bytes()
-    for name in ("rewrite_progress_v1", "rewrite_history_v1"):
+    for name in ("rewrite_progress_v1", "rewrite_cursor_v1", "rewrite_history_v1"):
         yield "rewrite", name, (golden / f"{name}.bin").read_bytes()
     for name in ("rollup_change_v1", "rollup_state_v1", "rollup_state_v2"):
         yield "rollup", name, (golden / f"{name}.bin").read_bytes()

@@ -140,18 +140,15 @@ static enum err tell_arrivals(struct rewrite_job *job)
     return err;
 }
 
-/* The save makes sure that this process may remove the marks. A move that has left rows is
- * forgotten, so that its repeat checks them again. */
+/* A move that has left rows is forgotten, so that its repeat checks them again. */
 static enum err end_rewrite(struct rewrite_job *job)
 {
     struct rewrite_entry entry = job->progress.entry;
     bool is_in_place = rewrite_request_is_in_place(job->request);
-    enum err err = rewrite_job_save(job, NULL);
+    enum err err = rewrite_job_remove_marks(job);
 
     if (is_in_place && job->progress.newest_ns < entry.to_ns)
         entry.to_ns = job->progress.newest_ns + 1;
-    if (err == ERR_OK)
-        err = rewrite_job_remove_marks(job->m, entry.storage);
     if (err == ERR_OK)
         err = rewrite_record_end(job->m, &job->records, &entry, is_in_place || job->refused == 0,
                                  job->refused == 0 ? "finish" : "stop");
@@ -163,9 +160,6 @@ static enum err change_rows(struct rewrite_job *job, const char *event)
     bool is_in_place = rewrite_request_is_in_place(job->request);
     enum err err = rewrite_job_save(job, event);
 
-    /* What arrives from here on is told apart in all shards. */
-    for (uint32_t shard = job->progress.shard; shard < job->shards && err == ERR_OK; shard++)
-        err = rewrite_job_enter(job, shard);
     cli_progress_start("rewrite", is_in_place ? "values converted" : "values moved", 0);
     if (err == ERR_OK)
         err = is_in_place ? rewrite_in_place(job) : rewrite_move(job);
@@ -173,11 +167,21 @@ static enum err change_rows(struct rewrite_job *job, const char *event)
     return err == ERR_OK && !job->is_unsettled ? end_rewrite(job) : err;
 }
 
+static int report_lost_place(void)
+{
+    return cli_error("rewrite", CLI_FAILED,
+                     "since this rewrite began, the site was restored or its database dropped, so "
+                     "it is unknown which values are converted. Run millrace rewrite --abandon, "
+                     "and restore the table from an earlier backup");
+}
+
 static int run_rewrite(struct rewrite_command *command, const char *event)
 {
     struct rewrite_job *job = &command->job;
     enum err err = change_rows(job, event);
 
+    if (err == ERR_NOT_FOUND && job->progress.stage == REWRITE_MARKED)
+        return report_lost_place();
     if (err != ERR_OK)
         return report_error(command, err,
                             "the rewrite is unfinished: repeat the command to finish it");
@@ -186,16 +190,18 @@ static int run_rewrite(struct rewrite_command *command, const char *event)
                          "some rows are overwritten faster than they can be moved, so they exist "
                          "under both names: stop their writer, and repeat the command");
     printf("%s %s\n", rewrite_request_is_in_place(job->request) ? "converted" : "moved",
-           plural(job->values, "value").text);
+           plural(job->values - (rewrite_request_is_in_place(job->request) ? job->refused : 0),
+                  "value")
+               .text);
     (void)fflush(stdout);
     if (job->refused == 0 && tell_arrivals(job) != ERR_OK)
         cli_error("rewrite", 0, "cannot check whether a device still writes: %s", err_detail());
     rewrite_readers_tell_centers(&command->readers, job);
     if (job->refused > 0)
-        return cli_error("rewrite", CLI_FAILED,
-                         "rows have changed since the check, so %s left. The first: %.*s",
+        return cli_error("rewrite", CLI_FAILED, "rows have changed meanwhile, so %s left%s%.*s",
                          plural_either(job->refused, "value was", "values were").text,
-                         (int)job->why.size, bytes_text(&job->why).data);
+                         job->why.size > 0 ? ": " : " before the interruption", (int)job->why.size,
+                         bytes_text(&job->why).data);
     return CLI_OK;
 }
 
@@ -203,9 +209,8 @@ static int run_rewrite(struct rewrite_command *command, const char *event)
 
 static void tell_plan(const struct rewrite_job *job, const struct rewrite_plan *plan)
 {
-    cli_error("rewrite", 0, "table \"%s\" of \"%s\": %s of %s will be %s, from %s to %s",
+    cli_error("rewrite", 0, "table \"%s\" of \"%s\": %s will be %s, from %s to %s",
               job->request->rows.table, job->policy.text, plural(plan->values, "value").text,
-              plural(plan->rows, "row").text,
               rewrite_request_is_in_place(job->request) ? "converted in place" : "moved",
               time_text(plan->oldest_ns).text, time_text(plan->newest_ns).text);
     if (plan->present > 0)
@@ -327,37 +332,20 @@ static int report_earlier(struct rewrite_command *command, const struct rewrite_
 
 /* ---- An unfinished rewrite ----------------------------------------------------------------- */
 
-/* Whether the place of a rewrite in place still means the same rows. A drop removes the marks. */
-static enum err check_place(struct rewrite_job *job, uint64_t site, bool *ret_is_valid)
-{
-    const struct rewrite_progress *progress = &job->progress;
-
-    *ret_is_valid = progress->site == site;
-    return *ret_is_valid && progress->values > 0 && progress->shard < job->shards
-               ? rewrite_job_has_mark(job, progress->shard, ret_is_valid)
-               : ERR_OK;
-}
-
 static int resume_rewrite(struct rewrite_command *command)
 {
     struct rewrite_job *job = &command->job;
     const struct rewrite_entry *entry = &job->progress.entry;
     uint64_t owner = job->progress.owner, site = job->progress.site;
-    bool is_valid = true;
     enum err err;
 
     job->progress = job->records.progress;
     job->progress.owner = owner;
     err = rewrite_plan_floor(job);
-    if (err == ERR_OK && rewrite_request_is_in_place(job->request))
-        err = check_place(job, site, &is_valid);
     if (err != ERR_OK)
         return report_unchanged(command, err);
-    if (!is_valid)
-        return cli_error("rewrite", CLI_FAILED,
-                         "since this rewrite began, the site was restored or the database dropped, "
-                         "so it is unknown which values are converted. Restore the table from an "
-                         "earlier backup, and run millrace rewrite --abandon");
+    if (job->progress.stage == REWRITE_MARKED && job->progress.site != site)
+        return report_lost_place();
     if (command->is_dry)
         return cli_error("rewrite", CLI_OK, "this rewrite is unfinished, and would be resumed");
     cli_error("rewrite", 0, "resuming the rewrite that began at %s",
@@ -390,13 +378,14 @@ static int abandon_rewrite(struct rewrite_command *command)
     if ((code = cli_loss_confirm("rewrite", command->yes)) != CLI_OK)
         return code;
     progress->entry.is_abandoned = true;
-    progress->owner++;
-    err = rewrite_record_save(job->m, &job->records, progress, NULL);
+    job->progress = *progress;
+    job->shards = io_shards(job->m->io);
+    err = rewrite_job_save(job, NULL);
     if (err == ERR_OK)
-        err = rewrite_job_remove_marks(job->m, progress->entry.storage);
+        err = rewrite_job_remove_marks(job);
     if (err == ERR_OK)
         err = rewrite_record_end(job->m, &job->records, &progress->entry,
-                                 progress->entry.scales.size > 0, "abandon");
+                                 progress->stage != REWRITE_BEGUN, "abandon");
     return err == ERR_OK ? CLI_OK : report_error(command, err, "repeat the command");
 }
 

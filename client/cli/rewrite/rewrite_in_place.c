@@ -1,54 +1,64 @@
 #include "client/cli/rewrite/rewrite_in_place.h"
 
-#include <stdlib.h>
-
 #include "client/cli/common/cli_progress.h"
 #include "client/cli/rewrite/rewrite_page.h"
-#include "storage/base/check.h"
 #include "storage/base/integers.h"
-#include "storage/block/removal.h"
-
-enum { CELL_BYTES = 9 }; /* What a cell counts for in the size of a page. */
+#include "storage/base/rand.h"
 
 struct conversion {
     struct rewrite_job *job;
     struct rewrite_page page;
     struct changes_range range;
-    uint32_t page_bytes; /* It is adapted, so that the hashes of a page nearly fill the record. */
-    uint64_t hashes[REWRITE_HASHES_MAX];
-    uint32_t hash_count;
+    uint64_t refused; /* How many of the job's refusals are counted in a cursor. */
 };
 
-/* Set REWRITE_WRITE for each value that the scale changes. If `recorded` is set, its hash must be
- * among the sorted hashes. Otherwise it is added to them. */
-static void choose_values(struct conversion *conversion, bool recorded)
+/* ---- Digests ------------------------------------------------------------------------------- */
+
+/* The digest of a row as it was read, or as it is after its conversion. */
+static uint64_t digest_of_row(const struct rewrite_page *page, const struct rewrite_run *run,
+                              uint32_t row, bool is_converted)
 {
-    const struct rewrite_page *page = &conversion->page;
+    uint64_t seed = rand_mix(run->hash + (uint64_t)page->times_ns[row]), digest = 0;
 
     for (const struct rewrite_column *field = page->fields;
          field < page->fields + page->field_count; field++) {
-        uint64_t name = key_hash(field->name, strlen(field->name));
+        bool changes = is_converted && (field->cells[row] & REWRITE_MISFIT) == 0;
 
-        for (const struct rewrite_run *run = page->runs; run < page->runs + page->run_count;
-             run++) {
-            for (uint32_t row = run->first; row < run->first + run->count; row++) {
-                uint64_t hash;
-
-                if (field->cells[row] != REWRITE_VALUE || field->after[row] == field->before[row])
-                    continue;
-                hash = removal_hash(page->times_ns[row], field->before[row]) ^ (run->hash + name);
-                if (!recorded)
-                    conversion->hashes[conversion->hash_count++] = hash;
-                else if (bsearch(&hash, conversion->hashes, conversion->hash_count, sizeof hash,
-                                 array_compare_u64) == NULL)
-                    continue;
-                field->cells[row] |= REWRITE_WRITE;
-            }
-        }
+        if (field->cells[row] != 0)
+            digest +=
+                rand_mix((seed + field->hash) ^ (changes ? field->after : field->before)[row]);
     }
+    return digest;
 }
 
-/* Write the chosen values, except those that are no longer stored as they were read. */
+static uint64_t digest_of_page(const struct rewrite_page *page)
+{
+    uint64_t digest = 0;
+
+    for (const struct rewrite_run *run = page->runs; run < page->runs + page->run_count; run++)
+        for (uint32_t row = run->first; row < run->first + run->count; row++)
+            digest += digest_of_row(page, run, row, true);
+    return digest;
+}
+
+/* Empty the cells of the first rows, which are converted already. False: the page has changed. */
+static bool skip_converted(struct rewrite_page *page, uint64_t wanted)
+{
+    uint64_t digest = digest_of_page(page);
+
+    for (const struct rewrite_run *run = page->runs; run < page->runs + page->run_count; run++) {
+        for (uint32_t row = run->first; row < run->first + run->count && digest != wanted; row++) {
+            digest += digest_of_row(page, run, row, false) - digest_of_row(page, run, row, true);
+            for (uint32_t i = 0; i < page->field_count; i++)
+                page->fields[i].cells[row] = 0;
+        }
+    }
+    return digest == wanted;
+}
+
+/* ---- Pages --------------------------------------------------------------------------------- */
+
+/* Write the values that the scale changes, except those that have been overwritten. */
 static enum err write_unchanged(struct conversion *conversion)
 {
     struct rewrite_page *page = &conversion->page;
@@ -57,124 +67,132 @@ static enum err write_unchanged(struct conversion *conversion)
     for (struct rewrite_column *field = page->fields;
          err == ERR_OK && field < page->fields + page->field_count; field++) {
         for (uint32_t row = 0; row < page->rows; row++) {
-            uint8_t *cell = &field->cells[row];
+            uint8_t cell = field->cells[row];
 
-            if ((*cell & REWRITE_FOUND) == 0 || field->found[row] != field->before[row])
-                *cell &= (uint8_t)~REWRITE_WRITE;
-            else if ((*cell & REWRITE_MISFIT) != 0)
+            if (cell == 0 ||
+                ((cell & REWRITE_FOUND) != 0 && field->found[row] != field->before[row]))
+                continue;
+            if ((cell & REWRITE_MISFIT) != 0)
                 rewrite_page_note_refusal(page, conversion->job, field, row);
+            else if (field->after[row] != field->before[row])
+                field->cells[row] |= REWRITE_WRITE;
         }
     }
     return err == ERR_OK ? rewrite_page_write(page, conversion->job) : err;
 }
 
-static bool is_before(struct query_place a, struct query_place b)
+/* Whether reading up to the mark can have returned rows that were written after it. */
+static enum err is_merged(struct conversion *conversion, bool *ret_is_merged)
 {
-    return a.series != b.series ? a.series < b.series
-                                : a.series != QUERY_PLACE_END && a.time_ns < b.time_ns;
+    struct changes_range range = conversion->range;
+    struct changes_tables tables = {0};
+    enum err err;
+
+    range.since = range.upto;
+    err = changes_reader_tables(conversion->job->m, &range, &tables);
+    *ret_is_merged = range.upto == 0;
+    for (uint32_t i = 0; i < tables.count; i++)
+        *ret_is_merged |= strcmp(tables.tables[i].name, conversion->job->request->rows.table) == 0;
+    changes_reader_fini(&tables);
+    return err;
 }
 
 /* Finish the page that an earlier process may have written in part. */
 static enum err finish_recorded(struct conversion *conversion)
 {
-    struct rewrite_progress *progress = &conversion->job->progress;
-    struct query_place place = progress->place;
-    enum err err = ERR_OK;
-
-    conversion->hash_count = (uint32_t)(progress->hashes.size / sizeof(uint64_t));
-    memcpy(conversion->hashes, progress->hashes.data, progress->hashes.size);
-    qsort(conversion->hashes, conversion->hash_count, sizeof(uint64_t), array_compare_u64);
-    while (err == ERR_OK && is_before(place, progress->end)) {
-        err = rewrite_page_read(&conversion->page, conversion->job, &conversion->range,
-                                conversion->page_bytes, &place);
-        if (err == ERR_OK) {
-            choose_values(conversion, true);
-            err = write_unchanged(conversion);
-        }
-    }
-    return err;
-}
-
-/* Read the page at the progress's place, and set its end. */
-static enum err read_next(struct conversion *conversion)
-{
-    struct rewrite_progress *progress = &conversion->job->progress;
-    const struct rewrite_page *page = &conversion->page;
+    struct rewrite_job *job = conversion->job;
+    struct rewrite_page *page = &conversion->page;
+    struct changes_range range = conversion->range;
+    bool merged = false;
     enum err err;
 
-    do {
-        uint64_t bytes = conversion->page_bytes;
+    if (job->cursor.newest_ns < range.to_ns) /* Later rows have arrived since. */
+        range.to_ns = job->cursor.newest_ns + 1;
+    err = rewrite_page_read_again(page, job, &range, job->cursor.place, job->cursor.end);
+    if (err == ERR_OK)
+        err = is_merged(conversion, &merged);
+    if (err != ERR_OK || page->rows == 0)
+        return err;
+    if (!merged || skip_converted(page, job->cursor.digest))
+        return write_unchanged(conversion);
+    rewrite_page_note_doubt(page, job);
+    cli_error("rewrite", 0, "%.*s", (int)job->why.size, bytes_text(&job->why).data);
+    return ERR_OK;
+}
 
-        progress->end = progress->place;
-        err = rewrite_page_read(&conversion->page, conversion->job, &conversion->range,
-                                conversion->page_bytes, &progress->end);
-        if (err == ERR_OK && page->value_count > 0 &&
-            (page->value_count > REWRITE_HASHES_MAX ||
-             (uint64_t)page->rows * page->columns.count * CELL_BYTES >= bytes))
-            conversion->page_bytes = (uint32_t)min_u64(
-                REWRITE_PAGE_BYTES, bytes * (REWRITE_HASHES_MAX / 10 * 9) / page->value_count);
-    } while (err == ERR_OK && page->value_count > REWRITE_HASHES_MAX);
-    return err;
+/* The cursor also keeps what the page has left, so that a repeat still reports it. */
+static void close_page(struct conversion *conversion)
+{
+    struct rewrite_job *job = conversion->job;
+
+    job->cursor.place = job->cursor.end;
+    job->cursor.refused += job->refused - conversion->refused;
+    conversion->refused = job->refused;
 }
 
 static enum err convert_next(struct conversion *conversion)
 {
-    struct rewrite_progress *progress = &conversion->job->progress;
+    struct rewrite_job *job = conversion->job;
+    struct rewrite_cursor *cursor = &job->cursor;
     const struct rewrite_page *page = &conversion->page;
-    enum err err = read_next(conversion);
+    enum err err;
 
-    if (err != ERR_OK || page->rows == 0)
+    close_page(conversion);
+    err = rewrite_page_read(&conversion->page, job, &conversion->range, &cursor->end);
+    if (err != ERR_OK)
         return err;
-    conversion->hash_count = 0;
-    choose_values(conversion, false);
-    CHECK(conversion->hash_count <= REWRITE_HASHES_MAX);
     for (const struct rewrite_run *run = page->runs; run < page->runs + page->run_count; run++)
-        progress->newest_ns =
-            max_i64(progress->newest_ns, page->times_ns[run->first + run->count - 1]);
-    progress->values += page->value_count;
-    progress->hashes =
-        (struct slice){(const char *)conversion->hashes, conversion->hash_count * sizeof(uint64_t)};
-    err = rewrite_job_save(conversion->job, NULL);
+        cursor->newest_ns = max_i64(cursor->newest_ns, page->times_ns[run->first + run->count - 1]);
+    cursor->values += page->value_count;
+    cursor->digest = digest_of_page(page);
+    err = rewrite_job_save_cursor(job, conversion->range.shard);
     return err == ERR_OK ? write_unchanged(conversion) : err;
 }
 
-static enum err convert_shard(struct conversion *conversion)
+/* ---- Shards -------------------------------------------------------------------------------- */
+
+static enum err convert_shard(struct conversion *conversion, uint32_t shard)
 {
     struct rewrite_job *job = conversion->job;
-    struct rewrite_progress *progress = &job->progress;
-    enum err err = rewrite_job_enter(job, progress->shard);
+    struct rewrite_cursor *cursor = &job->cursor;
+    enum err err = rewrite_job_enter(job, shard);
 
-    conversion->range = rewrite_job_range(job, progress->shard);
+    conversion->range = rewrite_job_range(job, shard);
     conversion->range.upto = FAULT("rewrite.merged") ? 0 : job->mark.mark.ranges[0].upto;
-    if (err == ERR_OK && is_before(progress->place, progress->end))
+    if (err == ERR_OK)
         err = finish_recorded(conversion);
-    while (err == ERR_OK && progress->end.series != QUERY_PLACE_END) {
-        progress->place = progress->end;
+    while (err == ERR_OK && cursor->end.series != QUERY_PLACE_END) {
         err = convert_next(conversion);
-        job->values = progress->values;
-        cli_progress_show(0, job->values);
+        cli_progress_show(0, job->progress.values + cursor->values);
     }
-    return err;
+    close_page(conversion);
+    job->progress.refused += cursor->refused;
+    job->progress.values += cursor->values;
+    job->progress.newest_ns = max_i64(job->progress.newest_ns, cursor->newest_ns);
+    return err == ERR_OK ? rewrite_job_save_cursor(job, shard) : err;
+}
+
+static enum err reach_stage(struct rewrite_job *job, enum rewrite_stage stage)
+{
+    job->progress.stage = (uint8_t)stage;
+    return rewrite_job_save(job, NULL);
 }
 
 enum err rewrite_in_place(struct rewrite_job *job)
 {
-    struct conversion *conversion = calloc(1, sizeof *conversion);
-    struct rewrite_progress *progress = &job->progress;
-    enum err err = ERR_OK;
+    struct conversion conversion = {.job = job};
+    enum err err = job->progress.stage == REWRITE_CONVERTED ? ERR_OK : rewrite_job_take_marks(job);
 
-    if (conversion == NULL)
-        return err_set(ERR_NO_MEMORY, "the hashes of a page");
-    conversion->job = job;
-    conversion->page_bytes = REWRITE_HASHES_MAX * CELL_BYTES;
-    while (err == ERR_OK && progress->shard < job->shards) {
-        err = convert_shard(conversion);
-        progress->shard++;
-        progress->place = progress->end = CHANGES_PLACE_FIRST;
-        progress->hashes = (struct slice){"", 0};
+    if (err == ERR_OK && job->progress.stage == REWRITE_BEGUN)
+        err = reach_stage(job, REWRITE_MARKED);
+    if (err == ERR_OK && job->progress.stage == REWRITE_MARKED) {
+        for (uint32_t shard = 0; shard < job->shards && err == ERR_OK; shard++)
+            err = convert_shard(&conversion, shard);
+        if (err == ERR_OK)
+            err = reach_stage(job, REWRITE_CONVERTED);
     }
-    job->values = progress->values;
-    rewrite_page_fini(&conversion->page);
-    free(conversion);
+    job->values = job->progress.values;
+    job->refused = job->progress.refused;
+    rewrite_page_fini(&conversion.page);
     return err;
 }

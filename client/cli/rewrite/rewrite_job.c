@@ -4,12 +4,11 @@
 
 #include "client/lib/client_policy.h"
 #include "client/lib/query.h"
-#include "storage/base/clk.h"
 #include "storage/base/integers.h"
 #include "storage/base/rand.h"
 
 enum { WRITER_SERIES_MAX = 100000, WRITER_BATCH_ROWS = 65536, WRITER_LINGER_MS = 1000 };
-enum { COUNT_TIMEOUT_MS = 600000 };
+enum { COUNT_TIMEOUT_MS = 600000, TAKE_TRIES = 8 };
 
 /* ---- Opening ------------------------------------------------------------------------------- */
 
@@ -93,10 +92,7 @@ enum err rewrite_job_open(struct rewrite_job *job)
                   .time_ns = rows->now_ns},
         .site = atomic_load_explicit(&job->m->io->cluster, memory_order_relaxed) +
                 atomic_load_explicit(&job->m->io->site_era, memory_order_relaxed),
-        .newest_ns = INT64_MIN,
-        .place = CHANGES_PLACE_FIRST,
-        .end = CHANGES_PLACE_FIRST,
-        .hashes = {"", 0}};
+        .newest_ns = INT64_MIN};
     rand_entropy(&progress->id, sizeof progress->id);
     progress->owner = progress->id;
     return ERR_OK;
@@ -152,6 +148,13 @@ struct query *rewrite_job_count_query(struct rewrite_job *job, int64_t from_ns, 
     return query;
 }
 
+enum err rewrite_job_fetch(struct rewrite_job *job, const struct query *query,
+                           struct millrace_result *result)
+{
+    return query_fetch(&(struct query_requester){.m = job->m, .timeout_ms = COUNT_TIMEOUT_MS},
+                       query, result);
+}
+
 enum err rewrite_job_count(struct rewrite_job *job, struct query *query, uint64_t *ret_count)
 {
     struct millrace_result result = {0};
@@ -162,8 +165,7 @@ enum err rewrite_job_count(struct rewrite_job *job, struct query *query, uint64_
         return ERR_NO_MEMORY;
     for (; err == ERR_OK && query->from_ns < query->to_ns && query->page.shard < job->shards;
          query->page.shard++) {
-        err = query_fetch(&(struct query_requester){.m = job->m, .timeout_ms = COUNT_TIMEOUT_MS},
-                          query, &result);
+        err = rewrite_job_fetch(job, query, &result);
         count += err == ERR_OK && result.row_count > 0 ? sum_counts(&result.columns) : 0;
     }
     result_fini(&result);
@@ -180,15 +182,9 @@ enum err rewrite_job_save(struct rewrite_job *job, const char *event)
     enum err err;
 
     REWRITE_STEP();
-    job->saved_ns = clk_now_ns();
     err = rewrite_record_save(job->m, &job->records, &job->progress, event);
     REWRITE_STEP();
     return err;
-}
-
-static struct mark_key mark_key_of(struct slice storage)
-{
-    return (struct mark_key){storage, MARK_POSITION, slice_from_text(REWRITE_MARK_NAME)};
 }
 
 static enum err call_mark(struct rewrite_job *job, uint32_t shard, enum mark_op op,
@@ -198,61 +194,112 @@ static enum err call_mark(struct rewrite_job *job, uint32_t shard, enum mark_op 
                                     &(struct mark_request){.shard = shard, .op = op, .mark = mark},
                                     &job->mark);
 
-    return err == ERR_SEQUENCE ? err_wrap(err, "another millrace rewrite has taken over") : err;
+    return err == ERR_SEQUENCE ? err_wrap(err, REWRITE_TAKEN_OVER) : err;
+}
+
+/* The mark as it was loaded, for a request that replaces it. */
+static struct mark mark_of(const struct rewrite_job *job)
+{
+    struct mark mark = mark_initial((struct mark_key){job->progress.entry.storage, MARK_POSITION,
+                                                      slice_from_text(REWRITE_MARK_NAME)});
+
+    mark.version = job->mark.mark.version;
+    return mark;
 }
 
 /* Load the mark, and with it the shard's latest log index. */
-static enum err load_mark(struct rewrite_job *job, uint32_t shard)
+static enum err load_mark(struct rewrite_job *job, uint32_t shard, bool *ret_is_own)
 {
-    return call_mark(job, shard, MARK_GET, mark_initial(mark_key_of(job->progress.entry.storage)));
+    enum err err = call_mark(job, shard, MARK_GET, mark_of(job));
+
+    *ret_is_own = err == ERR_OK && rewrite_record_get_cursor(job->mark.mark.state, &job->cursor) &&
+                  job->cursor.id == job->progress.id;
+    return err;
 }
 
-static enum err set_mark(struct rewrite_job *job, uint32_t shard, uint64_t version, uint64_t since)
+static enum err set_mark(struct rewrite_job *job, uint32_t shard, uint64_t since, uint64_t upto)
 {
-    struct mark mark = mark_initial(mark_key_of(job->progress.entry.storage));
+    struct mark mark = mark_of(job);
+    struct bytes state = {0};
+    enum err err;
 
     REWRITE_STEP();
-    mark.version = version;
-    mark.state = (struct slice){(const char *)&job->progress.id, sizeof job->progress.id};
+    job->cursor.owner = job->progress.owner;
+    rewrite_record_put_cursor(&job->cursor, &state);
+    mark.state = bytes_text(&state);
     mark.ranges[0].since = since;
-    mark.ranges[0].upto = job->mark.response.applied_index;
-    return call_mark(job, shard, MARK_SET, mark);
+    mark.ranges[0].upto = upto;
+    err = state.failed ? err_set(ERR_NO_MEMORY, "a mark") : call_mark(job, shard, MARK_SET, mark);
+    bytes_fini(&state);
+    return err;
 }
 
-enum err rewrite_job_has_mark(struct rewrite_job *job, uint32_t shard, bool *ret_has)
+enum err rewrite_job_save_cursor(struct rewrite_job *job, uint32_t shard)
 {
-    struct slice id = {(const char *)&job->progress.id, sizeof job->progress.id};
-    enum err err = load_mark(job, shard);
+    return set_mark(job, shard, job->mark.mark.ranges[0].since, job->mark.mark.ranges[0].upto);
+}
 
-    if (err == ERR_OK)
-        *ret_has = slice_equal(job->mark.mark.state, id);
+static enum err take_mark(struct rewrite_job *job, uint32_t shard)
+{
+    bool is_own;
+    enum err err = load_mark(job, shard, &is_own);
+
+    if (err != ERR_OK || is_own)
+        return err == ERR_OK ? rewrite_job_save_cursor(job, shard) : err;
+    if (job->progress.stage != REWRITE_BEGUN)
+        return err_set(ERR_NOT_FOUND, "shard %u no longer has the rewrite's position", shard);
+    job->cursor = (struct rewrite_cursor){.id = job->progress.id,
+                                          .place = CHANGES_PLACE_FIRST,
+                                          .end = CHANGES_PLACE_FIRST,
+                                          .newest_ns = INT64_MIN};
+    return set_mark(job, shard, job->mark.response.applied_index, job->mark.response.applied_index);
+}
+
+/* An earlier process may still be saving its cursor. */
+enum err rewrite_job_take_marks(struct rewrite_job *job)
+{
+    enum err err = ERR_OK;
+
+    for (uint32_t shard = 0; shard < job->shards && err == ERR_OK; shard++) {
+        err = take_mark(job, shard);
+        for (int tries = 1; err == ERR_SEQUENCE && tries < TAKE_TRIES; tries++)
+            err = take_mark(job, shard);
+    }
     return err;
+}
+
+enum err rewrite_job_remove_marks(struct rewrite_job *job)
+{
+    enum err err = ERR_OK;
+
+    for (uint32_t shard = 0; shard < job->shards && err == ERR_OK; shard++) {
+        bool is_own;
+
+        err = load_mark(job, shard, &is_own);
+        if (is_own)
+            err = call_mark(job, shard, MARK_REMOVE, mark_of(job));
+        REWRITE_STEP();
+    }
+    return err == ERR_NOT_FOUND ? ERR_OK : err; /* The database was dropped. */
 }
 
 enum err rewrite_job_enter(struct rewrite_job *job, uint32_t shard)
 {
-    bool has_mark = false;
-    enum err err = rewrite_job_has_mark(job, shard, &has_mark);
+    bool is_own;
+    enum err err = load_mark(job, shard, &is_own);
 
-    return err != ERR_OK || has_mark
+    return err != ERR_OK || (is_own && job->cursor.owner == job->progress.owner)
                ? err
-               : set_mark(job, shard, job->mark.mark.version, job->mark.response.applied_index);
+               : err_set(ERR_SEQUENCE, REWRITE_TAKEN_OVER);
 }
 
 enum err rewrite_job_advance(struct rewrite_job *job, uint32_t shard)
 {
-    uint64_t version = job->mark.mark.version, upto = job->mark.mark.ranges[0].upto;
-    enum err err = load_mark(job, shard);
+    enum err err = rewrite_job_enter(job, shard);
 
-    return err == ERR_OK ? set_mark(job, shard, version, upto) : err;
-}
-
-enum err rewrite_job_remove_marks(struct millrace *m, struct slice storage)
-{
-    enum err err = mark_call_remove(m, mark_key_of(storage));
-
-    REWRITE_STEP();
-    return err == ERR_NOT_FOUND ? ERR_OK : err;
+    return err == ERR_OK ? set_mark(job, shard, job->mark.mark.ranges[0].upto,
+                                    job->mark.response.applied_index)
+                         : err;
 }
 
 /* ---- Writing ------------------------------------------------------------------------------- */
@@ -278,4 +325,59 @@ enum err rewrite_job_ready_writer(struct rewrite_job *job)
          !slice_equal(names_database(job->writer->names), policy_storage_name(&job->storage))))
         return err_set(ERR_INVALID, "\"%s\" now stands for another policy", job->policy.text);
     return err;
+}
+
+/* The writer remembers the types that it has looked up or decided. */
+static enum err find_type(struct rewrite_job *job, const char *name, enum field_type *ret_type)
+{
+    struct slice table_name = slice_from_text(rewrite_request_target_table(job->request));
+    struct slice field_name = slice_from_text(name);
+    struct table *table;
+    struct field *field;
+    uint32_t series;
+    enum err err = rewrite_job_ready_writer(job);
+
+    if (err == ERR_OK)
+        err = names_series(job->writer->names, table_name, NULL, 0, &series);
+    if (err != ERR_OK)
+        return err;
+    table = names_table_of(job->writer->names, series);
+    if (names_known_field(table, name, 0) == NULL)
+        err = client_declare_look_up(job->writer, table, &field_name, 1);
+    field = names_known_field(table, name, 0);
+    *ret_type = field != NULL ? field->type : 0;
+    return err;
+}
+
+enum err rewrite_job_target(struct rewrite_job *job, const char *name, enum field_type type,
+                            struct rewrite_target *ret_target)
+{
+    const struct rewrite_field *change = rewrite_request_field(job->request, name);
+    struct rewrite_target target = {
+        .name = change != NULL && change->new_name != NULL ? change->new_name : name,
+        .scale = change != NULL && change->scale_text != NULL ? &change->scale : NULL};
+    enum err err = find_type(job, target.name, &target.type);
+
+    if (target.type == 0)
+        target.type = target.scale != NULL ? rewrite_scale_type(target.scale, type) : type;
+    if (err == ERR_OK)
+        *ret_target = target;
+    return err;
+}
+
+uint32_t rewrite_job_target_fields(const struct rewrite_job *job, const char **ret_names)
+{
+    uint32_t count = 0;
+
+    for (uint32_t i = 0; i < job->field_count; i++) {
+        const struct rewrite_field *field = rewrite_request_field(job->request, job->fields[i]);
+        const char *name = field != NULL && field->new_name ? field->new_name : job->fields[i];
+        uint32_t at = 0;
+
+        while (at < count && strcmp(ret_names[at], name) != 0)
+            at++;
+        ret_names[at] = name;
+        count += at == count;
+    }
+    return count;
 }

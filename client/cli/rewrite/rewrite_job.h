@@ -46,11 +46,11 @@ struct rewrite_job {
     struct rewrite_records records;
     struct rewrite_progress progress;
     struct bytes options, conditions, scales; /* Owned. A new `progress.entry` borrows them. */
-    uint64_t saved_ns;                        /* When the progress was last saved. */
 
     struct millrace *writer; /* Owned. NULL until it is needed. */
     struct continuity continuity;
-    struct mark_reply mark; /* The rewrite's mark in the present shard. */
+    struct mark_reply mark;       /* The rewrite's mark in the present shard. */
+    struct rewrite_cursor cursor; /* Its state. */
 
     uint64_t values;      /* How many this process has moved or converted. */
     uint64_t late_values; /* How many of those have arrived while it ran. */
@@ -70,21 +70,43 @@ struct changes_range rewrite_job_range(struct rewrite_job *job, uint32_t shard);
 /** Make a query that counts the selected values from `from_ns` up to `to_ns`, which the caller may
  * change. Returns NULL if there is no memory. */
 struct query *rewrite_job_count_query(struct rewrite_job *job, int64_t from_ns, int64_t to_ns);
-/** Run such a query, which may be NULL, and free it. */
+/** Run such a query in the shard of its page. `result` is as for query_fetch(). */
+MUST_CHECK enum err rewrite_job_fetch(struct rewrite_job *job, const struct query *query,
+                                      struct millrace_result *result);
+/** Run it in all shards, add up its counts, and free it. It may be NULL. */
 MUST_CHECK enum err rewrite_job_count(struct rewrite_job *job, struct query *query,
                                       uint64_t *ret_count);
 
 /** Save `progress`. The rest is as for rewrite_record_save(). */
 MUST_CHECK enum err rewrite_job_save(struct rewrite_job *job, const char *event);
 
-/** Load a shard's mark, and find out whether it is that of this rewrite. */
-MUST_CHECK enum err rewrite_job_has_mark(struct rewrite_job *job, uint32_t shard, bool *ret_has);
-/** Load it, and create it unless it is. */
+/** Make the marks of all shards this process's, which stops any other. Missing ones are created at
+ * the first stage. ERR_NOT_FOUND: one is missing at a later stage. */
+MUST_CHECK enum err rewrite_job_take_marks(struct rewrite_job *job);
+/** Remove the marks of the rewrite in `progress`, whichever process has them. */
+MUST_CHECK enum err rewrite_job_remove_marks(struct rewrite_job *job);
+
+/* These three return ERR_SEQUENCE if another process has taken over. */
+
+/** Load a shard's mark and its cursor. */
 MUST_CHECK enum err rewrite_job_enter(struct rewrite_job *job, uint32_t shard);
-/** Begin another pass over the shard that was entered last. ERR_SEQUENCE: another process has. */
+/** Save `cursor` in the mark that was loaded last. */
+MUST_CHECK enum err rewrite_job_save_cursor(struct rewrite_job *job, uint32_t shard);
+/** Begin another pass over a shard. */
 MUST_CHECK enum err rewrite_job_advance(struct rewrite_job *job, uint32_t shard);
-/** Remove the marks of any rewrite from a policy. */
-MUST_CHECK enum err rewrite_job_remove_marks(struct millrace *m, struct slice storage);
+
+/** What becomes of the values of a field. */
+struct rewrite_target {
+    const char *name;                  /* Borrowed from the request, or the field's own name. */
+    enum field_type type;              /* The one that the site has, or else will get. */
+    const struct rewrite_scale *scale; /* Borrowed. NULL if they are not scaled. */
+};
+
+MUST_CHECK enum err rewrite_job_target(struct rewrite_job *job, const char *name,
+                                       enum field_type type, struct rewrite_target *ret_target);
+
+/** List the new names of the job's `fields`, each once, and return their number. */
+uint32_t rewrite_job_target_fields(const struct rewrite_job *job, const char **ret_names);
 
 /** Open or replace `writer`, which must have no rows in flight. */
 MUST_CHECK enum err rewrite_job_ready_writer(struct rewrite_job *job);

@@ -3,14 +3,12 @@
 #include "client/cli/common/cli_progress.h"
 #include "client/cli/rewrite/rewrite_delete.h"
 #include "client/cli/rewrite/rewrite_page.h"
-#include "storage/base/clk.h"
 #include "storage/base/integers.h"
 #include "storage/query/row_filter.h"
 
 enum {
     MOVE_PASSES_MAX = 12,
     MOVE_SPAN_ROWS = 1 << 16, /* In the first pass. Each later one has spans of an eighth. */
-    MOVE_SAVE_MS = 1000,      /* How soon a process notices that another has taken over. */
 };
 
 struct move_pass {
@@ -108,10 +106,8 @@ static enum err delete_if_copied(struct move_pass *pass, uint32_t row)
 static enum err move_page(struct move_pass *pass)
 {
     struct rewrite_page *page = &pass->page;
-    enum err err = ERR_OK;
+    enum err err = rewrite_job_enter(pass->job, pass->deletion.shard);
 
-    if (clk_now_ns() - pass->job->saved_ns > MOVE_SAVE_MS * (uint64_t)NS_PER_MS)
-        err = rewrite_job_save(pass->job, NULL);
     if (err == ERR_OK)
         err = copy_page(page, pass->job);
     for (uint32_t i = 0; i < page->run_count && err == ERR_OK; i++) {
@@ -137,7 +133,7 @@ static enum err run_pass(struct move_pass *pass, bool reads_all)
     range.since = reads_all ? 0 : job->mark.mark.ranges[0].since;
     range.upto = job->mark.mark.ranges[0].upto;
     while (err == ERR_OK && place.series != QUERY_PLACE_END) {
-        err = rewrite_page_read(&pass->page, job, &range, REWRITE_PAGE_BYTES, &place);
+        err = rewrite_page_read(&pass->page, job, &range, &place);
         if (err == ERR_OK)
             err = move_page(pass);
     }
@@ -179,7 +175,7 @@ static enum err move_shard(struct rewrite_job *job, uint32_t shard)
 
 enum err rewrite_move(struct rewrite_job *job)
 {
-    enum err err = ERR_OK;
+    enum err err = rewrite_job_take_marks(job);
 
     for (uint32_t shard = 0; shard < job->shards && err == ERR_OK; shard++)
         err = move_shard(job, shard);

@@ -16,6 +16,7 @@ enum {
     PAGE_COLUMNS_MAX = 1900,
     /* The tags of one lookup. Escaped, they stay below QUERY_PATTERN_MAX. */
     GROUP_KEY_BYTES = QUERY_PATTERN_MAX / 5,
+    PAGE_BYTES = 4 << 20,
     SMALL_PAGE_BYTES = 1024, /* For tests. */
 };
 
@@ -39,11 +40,6 @@ void rewrite_page_fini(struct rewrite_page *page)
 static enum err no_page_memory(void)
 {
     return err_set(ERR_NO_MEMORY, "a page of rows");
-}
-
-static const char *target_table(const struct rewrite_request *request)
-{
-    return request->new_table != NULL ? request->new_table : request->rows.table;
 }
 
 /* ---- Runs ---------------------------------------------------------------------------------- */
@@ -109,7 +105,7 @@ static enum err put_key(struct rewrite_page *page, const struct rewrite_job *job
 static enum err find_runs(struct rewrite_page *page, const struct rewrite_job *job, bool is_target)
 {
     const struct rewrite_request *request = job->request;
-    const char *table = target_table(request);
+    const char *table = rewrite_request_target_table(request);
     struct reader keys;
     enum err err = ERR_OK;
 
@@ -138,28 +134,6 @@ static enum err find_runs(struct rewrite_page *page, const struct rewrite_job *j
 
 /* ---- Values -------------------------------------------------------------------------------- */
 
-/* Get the type that the site has for a target's field, or 0. Decided types are cached. */
-static enum err find_type(struct rewrite_job *job, const char *name, enum field_type *ret_type)
-{
-    struct slice field_name = slice_from_text(name);
-    struct table *table;
-    struct field *field;
-    uint32_t series;
-    enum err err = names_series(job->writer->names, slice_from_text(target_table(job->request)),
-                                NULL, 0, &series);
-
-    if (err != ERR_OK)
-        return err;
-    table = names_table_of(job->writer->names, series);
-    field = names_known_field(table, name, 0);
-    if (field == NULL) {
-        err = client_declare_look_up(job->writer, table, &field_name, 1);
-        field = names_known_field(table, name, 0);
-    }
-    *ret_type = field != NULL ? field->type : 0;
-    return err;
-}
-
 static void convert_values(struct rewrite_column *field, const struct rewrite_scale *scale,
                            uint32_t rows)
 {
@@ -179,18 +153,15 @@ static void convert_values(struct rewrite_column *field, const struct rewrite_sc
 static enum err convert_field(struct rewrite_page *page, struct rewrite_job *job,
                               struct rewrite_column *field)
 {
-    const struct rewrite_field *change = rewrite_request_field(job->request, field->name);
-    const struct rewrite_scale *scale = change && change->scale_text ? &change->scale : NULL;
-    enum field_type from = field->source->type;
-    enum err err;
+    struct rewrite_target target;
+    enum err err = rewrite_job_target(job, field->name, field->source->type, &target);
 
-    if (change != NULL && change->new_name != NULL)
-        field->name = change->new_name;
-    err = find_type(job, field->name, &field->type);
-    if (field->type == 0)
-        field->type = scale != NULL ? rewrite_scale_type(scale, from) : from;
-    if (scale != NULL || field->type != from)
-        convert_values(field, scale, page->rows);
+    if (err != ERR_OK)
+        return err;
+    field->name = target.name;
+    field->type = target.type;
+    if (target.scale != NULL || target.type != field->source->type)
+        convert_values(field, target.scale, page->rows);
     else
         field->after = field->before;
     return err;
@@ -219,6 +190,7 @@ static void fill_field(struct rewrite_page *page, const struct column *source, u
 
     *field = (struct rewrite_column){.source = source,
                                      .name = source->name,
+                                     .hash = key_hash(source->name, strlen(source->name)),
                                      .type = source->type,
                                      .before = source->values,
                                      .after = memory,
@@ -284,17 +256,22 @@ static int take_part(void *ctx, const struct millrace_result *part)
     return reading->failure.code != ERR_OK;
 }
 
-static enum err load_page(struct rewrite_page *page, struct rewrite_job *job,
-                          const struct changes_range *range, struct changes_page what,
-                          bool is_target, struct query_place *place)
+static void clear_page(struct rewrite_page *page)
 {
-    struct page_reading reading = {.columns = &page->columns};
-    enum err err;
-
     columns_fini(&page->columns);
     page->columns = (struct columns){0};
     page->rows = page->field_count = page->run_count = 0;
     page->value_count = 0;
+}
+
+/* Append the rows from *place on, as many as one response has. */
+static enum err add_rows(struct rewrite_page *page, struct rewrite_job *job,
+                         const struct changes_range *range, struct changes_page what,
+                         struct query_place *place)
+{
+    struct page_reading reading = {.columns = &page->columns};
+    enum err err;
+
     what.on_part = take_part;
     what.ctx = &reading;
     err = changes_reader_page(job->m, range, &what, place);
@@ -303,10 +280,15 @@ static enum err load_page(struct rewrite_page *page, struct rewrite_job *job,
                        "the rows have more than %d tags and fields: rewrite one series or one "
                        "field at a time, with --where or --field",
                        PAGE_COLUMNS_MAX);
-    if (reading.failure.code != ERR_OK)
-        return err_restore(&reading.failure);
-    if (err != ERR_OK || page->columns.rows == 0)
-        return err;
+    return reading.failure.code != ERR_OK ? err_restore(&reading.failure) : err;
+}
+
+static enum err convert_rows(struct rewrite_page *page, struct rewrite_job *job, bool is_target)
+{
+    enum err err;
+
+    if (page->columns.rows == 0)
+        return ERR_OK;
     if (page->columns.columns[0].kind != COLUMN_TIME)
         return err_set(ERR_INVALID, "a page of rows has no times");
     page->rows = page->columns.rows;
@@ -346,21 +328,52 @@ static enum err sort_runs(struct rewrite_page *page)
     return ERR_OK;
 }
 
-enum err rewrite_page_read(struct rewrite_page *page, struct rewrite_job *job,
-                           const struct changes_range *range, uint32_t bytes,
-                           struct query_place *place)
+static struct changes_page selection_of(const struct rewrite_job *job)
 {
-    struct changes_page what = {.table = job->request->rows.table,
-                                .where = job->where,
-                                .where_count = job->where_count,
-                                .fields = job->fields,
-                                .field_count = job->field_count,
-                                .filter = job->request->filter,
-                                .bytes = FAULT("rewrite.small_pages") ? SMALL_PAGE_BYTES : bytes};
-    enum err err = rewrite_job_ready_writer(job);
+    return (struct changes_page){.table = job->request->rows.table,
+                                 .where = job->where,
+                                 .where_count = job->where_count,
+                                 .fields = job->fields,
+                                 .field_count = job->field_count,
+                                 .filter = job->request->filter,
+                                 .bytes =
+                                     FAULT("rewrite.small_pages") ? SMALL_PAGE_BYTES : PAGE_BYTES};
+}
 
+enum err rewrite_page_read(struct rewrite_page *page, struct rewrite_job *job,
+                           const struct changes_range *range, struct query_place *place)
+{
+    enum err err;
+
+    clear_page(page);
+    err = add_rows(page, job, range, selection_of(job), place);
     if (err == ERR_OK)
-        err = load_page(page, job, range, what, false, place);
+        err = convert_rows(page, job, false);
+    return err == ERR_OK ? sort_runs(page) : err;
+}
+
+/* The series before that of `end` come first, and then the earlier rows of that one. */
+enum err rewrite_page_read_again(struct rewrite_page *page, struct rewrite_job *job,
+                                 const struct changes_range *range, struct query_place place,
+                                 struct query_place end)
+{
+    struct changes_page what = selection_of(job);
+    struct changes_range last = *range;
+    enum err err = ERR_OK;
+
+    clear_page(page);
+    what.series_end = end.series;
+    while (err == ERR_OK && place.series < end.series)
+        err = add_rows(page, job, range, what, &place);
+    last.to_ns = min_i64(last.to_ns, end.time_ns);
+    what.series_end = end.series + 1;
+    if (place.series != end.series)
+        place = (struct query_place){end.series, INT64_MIN};
+    while (err == ERR_OK && place.series == end.series && end.series != QUERY_PLACE_END &&
+           max_i64(last.from_ns, place.time_ns) < last.to_ns)
+        err = add_rows(page, job, &last, what, &place);
+    if (err == ERR_OK)
+        err = convert_rows(page, job, false);
     return err == ERR_OK ? sort_runs(page) : err;
 }
 
@@ -572,8 +585,10 @@ static enum err look_up_group(struct page_lookup *lookup, uint32_t first, uint32
         if (!may_have_rows(lookup, first, end, range->shard))
             continue;
         while (err == ERR_OK && place.series != QUERY_PLACE_END) {
-            err = load_page(&lookup->other, lookup->job, range, lookup->what,
-                            lookup->flag == REWRITE_FOUND, &place);
+            clear_page(&lookup->other);
+            err = add_rows(&lookup->other, lookup->job, range, lookup->what, &place);
+            if (err == ERR_OK)
+                err = convert_rows(&lookup->other, lookup->job, lookup->flag == REWRITE_FOUND);
             if (err == ERR_OK)
                 err = join_pages(lookup);
         }
@@ -604,24 +619,17 @@ static void begin_lookup(struct page_lookup *lookup)
     const struct rewrite_request *request = job->request;
     bool of_targets = lookup->flag == REWRITE_FOUND;
 
-    for (uint32_t i = 0; i < job->field_count; i++) {
-        const struct rewrite_field *field = rewrite_request_field(request, job->fields[i]);
-        const char *name =
-            of_targets && field != NULL && field->new_name ? field->new_name : job->fields[i];
-        uint32_t at = 0;
-
-        while (at < lookup->what.field_count && strcmp(lookup->fields[at], name) != 0)
-            at++;
-        lookup->fields[at] = name;
-        lookup->what.field_count += at == lookup->what.field_count;
-    }
-    lookup->what.table = of_targets ? target_table(request) : request->rows.table;
+    lookup->what.field_count =
+        of_targets ? rewrite_job_target_fields(job, lookup->fields) : job->field_count;
+    lookup->what.table = of_targets ? rewrite_request_target_table(request) : request->rows.table;
     lookup->what.where = lookup->where;
-    lookup->what.fields = lookup->fields;
-    lookup->what.bytes = REWRITE_PAGE_BYTES;
+    lookup->what.fields = of_targets ? lookup->fields : job->fields;
+    lookup->what.bytes = PAGE_BYTES;
     if (lookup->flag == REWRITE_RIVAL)
         lookup->what.filter = request->filter;
     lookup->range = rewrite_job_range(job, 0);
+    if (rewrite_request_is_in_place(request))
+        lookup->range.since = job->mark.mark.ranges[0].upto;
     if (lookup->flag == REWRITE_STALE)
         lookup->range.upto = job->mark.mark.ranges[0].since;
 }
@@ -724,6 +732,29 @@ void rewrite_page_note_refusal(const struct rewrite_page *page, struct rewrite_j
     }
 }
 
+static void put_row_name(const struct rewrite_page *page, const struct rewrite_run *run,
+                         uint32_t row, struct bytes *out)
+{
+    char time[CLI_PRINT_CELL_MAX];
+
+    cli_print_time(page->times_ns[row], time);
+    put_series_name(run->source, out);
+    bytes_put_text(out, " at ");
+    bytes_put_text(out, time);
+}
+
+void rewrite_page_note_doubt(const struct rewrite_page *page, struct rewrite_job *job)
+{
+    job->refused += page->value_count;
+    bytes_clear(&job->why);
+    bytes_put_text(&job->why, "the interruption has left only some values converted from ");
+    put_row_name(page, page->runs, 0, &job->why);
+    bytes_put_text(&job->why, " to ");
+    put_row_name(page, &page->runs[page->run_count - 1], page->rows - 1, &job->why);
+    bytes_put_text(&job->why, ", and later changes hide which. Check those series, and the ones "
+                              "between them in an export, against a backup");
+}
+
 /* ---- Writing ------------------------------------------------------------------------------- */
 
 static struct millrace_value value_at(const struct rewrite_column *field, uint32_t row)
@@ -766,7 +797,7 @@ static enum err write_run(const struct rewrite_page *page, struct millrace *writ
 enum err rewrite_page_write(const struct rewrite_page *page, struct rewrite_job *job)
 {
     struct millrace_value *values = calloc(page->field_count + 1, sizeof *values);
-    enum err err = values != NULL ? ERR_OK : no_page_memory();
+    enum err err = values != NULL ? rewrite_job_ready_writer(job) : no_page_memory();
 
     for (uint32_t i = 0; i < page->run_count && err == ERR_OK; i++) {
         if (!page->runs[i].stays)

@@ -16,8 +16,6 @@
 
 #include "client/cli/rewrite/rewrite_job.h"
 
-enum { REWRITE_PAGE_BYTES = 4 << 20 };
-
 enum rewrite_cell {
     REWRITE_VALUE = 1,  /* The cell has a value. Without this flag, it has none. */
     REWRITE_MISFIT = 2, /* The type of the target's field cannot hold the new value. */
@@ -32,6 +30,7 @@ struct rewrite_column {
     const struct column *source;
     const char *name;     /* The name of the target's field. Borrowed. */
     enum field_type type; /* Its type, or the one that it is going to get. */
+    uint64_t hash;        /* key_hash() of the name of the source. */
     uint64_t *before, *after, *found;
     uint8_t *cells; /* Bits of enum rewrite_cell. */
 };
@@ -66,15 +65,19 @@ void rewrite_page_fini(struct rewrite_page *page);
 /**
  * Read and convert the page that begins at *place, as changes_reader_page() does.
  *
- * bytes   the size of the page, at 9 bytes for each time, tag and field of a row
  * Errors  ERR_LIMIT: a row is too wide, or a new series key is too long; those of a query
  */
 MUST_CHECK enum err rewrite_page_read(struct rewrite_page *page, struct rewrite_job *job,
-                                      const struct changes_range *range, uint32_t bytes,
-                                      struct query_place *place);
+                                      const struct changes_range *range, struct query_place *place);
+
+/** Read the rows from `place` up to `end` as one page, which they have been before. */
+MUST_CHECK enum err rewrite_page_read_again(struct rewrite_page *page, struct rewrite_job *job,
+                                            const struct changes_range *range,
+                                            struct query_place place, struct query_place end);
 
 /** Set or clear `flag` in all cells. It is REWRITE_FOUND, REWRITE_RIVAL, or REWRITE_STALE, which
- * needs the first one and the job's mark of the page's shard. */
+ * needs the first one and the job's mark of the page's shard. In place, each target has a value, so
+ * REWRITE_FOUND is only for those that may have been written since that mark. */
 MUST_CHECK enum err rewrite_page_look_up(struct rewrite_page *page, struct rewrite_job *job,
                                          enum rewrite_cell flag);
 
@@ -91,6 +94,9 @@ static inline bool rewrite_page_refuses(const struct rewrite_column *field, uint
 /** Count such a cell in the job, and describe it there if it is the first. */
 void rewrite_page_note_refusal(const struct rewrite_page *page, struct rewrite_job *job,
                                const struct rewrite_column *field, uint32_t row);
+
+/** The same for all values of a page, of which an unknown part is converted. */
+void rewrite_page_note_doubt(const struct rewrite_page *page, struct rewrite_job *job);
 
 /** Write the cells with REWRITE_WRITE, and wait until they are stored. Rows that retention has
  * reached meanwhile are skipped. Errors: those of millrace_write() and millrace_flush(). */

@@ -4,6 +4,7 @@
 
 #include "client/cli/common/cli_progress.h"
 #include "client/cli/rewrite/rewrite_page.h"
+#include "client/cli/rewrite/rewrite_survey.h"
 #include "storage/base/clk.h"
 #include "storage/base/integers.h"
 #include "storage/text/quote.h"
@@ -84,7 +85,7 @@ static enum err find_bound(struct rewrite_job *job, const struct rewrite_readers
 }
 
 /* The copies would push the oldest rows out of a policy with a size limit. */
-static enum err check_space(struct rewrite_job *job, const struct rewrite_plan *plan)
+static enum err check_space(struct rewrite_job *job, uint64_t selected_rows)
 {
     struct millrace_result *result = NULL;
     size_t name = 0, rows_at = 0, bytes_at = 0;
@@ -104,7 +105,7 @@ static enum err check_space(struct rewrite_job *job, const struct rewrite_plan *
         bytes += millrace_result_get(result, row, bytes_at, &value) ? (double)value.as.u : 0;
     }
     millrace_result_free(result);
-    bytes += rows > 0 ? bytes * (double)plan->rows / rows : 0;
+    bytes += rows > 0 ? bytes * (double)selected_rows / rows : 0;
     if (bytes > (double)job->limits->retention_bytes)
         refuse_plan(job,
                     "old and new values together need about %.0f bytes, so the size limit would "
@@ -183,27 +184,20 @@ static void check_column(const struct rewrite_page *page, struct rewrite_job *jo
 }
 
 static enum err check_page(struct rewrite_page *page, struct rewrite_job *job,
-                           struct rewrite_plan *plan, bool *has_values)
+                           struct rewrite_plan *plan, bool may_merge)
 {
     const struct rewrite_request *request = job->request;
     enum err err = ERR_OK;
 
     if (!rewrite_request_is_in_place(request))
         err = rewrite_page_look_up(page, job, REWRITE_FOUND);
-    if (err == ERR_OK && rewrite_request_may_merge(request))
+    if (err == ERR_OK && may_merge)
         err = rewrite_page_look_up(page, job, REWRITE_RIVAL);
-    for (uint32_t i = 0; i < page->field_count; i++) {
-        const struct rewrite_column *field = &page->fields[i];
-        const struct rewrite_field *named = rewrite_request_field(request, field->source->name);
-
-        check_column(page, job, field, plan);
-        if (named != NULL && memchr(field->source->present, 1, page->rows) != NULL)
-            has_values[named - request->fields] = true;
-    }
+    for (uint32_t i = 0; i < page->field_count; i++)
+        check_column(page, job, &page->fields[i], plan);
     for (const struct rewrite_run *run = page->runs; run < page->runs + page->run_count; run++) {
         if (run->stays)
             continue;
-        plan->rows += run->count;
         plan->oldest_ns = min_i64(plan->oldest_ns, page->times_ns[run->first]);
         plan->newest_ns = max_i64(plan->newest_ns, page->times_ns[run->first + run->count - 1]);
     }
@@ -212,9 +206,8 @@ static enum err check_page(struct rewrite_page *page, struct rewrite_job *job,
     return err;
 }
 
-static enum err check_rows(struct rewrite_job *job, struct rewrite_plan *plan)
+static enum err scan_rows(struct rewrite_job *job, struct rewrite_plan *plan, bool may_merge)
 {
-    bool has_values[REWRITE_FIELDS_MAX] = {false};
     struct rewrite_page page = {0};
     enum err err = ERR_OK;
 
@@ -224,15 +217,34 @@ static enum err check_rows(struct rewrite_job *job, struct rewrite_plan *plan)
         struct query_place place = CHANGES_PLACE_FIRST;
 
         while (err == ERR_OK && place.series != QUERY_PLACE_END && job->refused == 0) {
-            err = rewrite_page_read(&page, job, &range, REWRITE_PAGE_BYTES, &place);
+            err = rewrite_page_read(&page, job, &range, &place);
             if (err == ERR_OK)
-                err = check_page(&page, job, plan, has_values);
+                err = check_page(&page, job, plan, may_merge);
         }
     }
     cli_progress_stop();
     rewrite_page_fini(&page);
-    return err == ERR_OK && plan->values > 0 && job->refused == 0 ? check_fields(job, has_values)
-                                                                  : err;
+    return err;
+}
+
+static enum err check_rows(struct rewrite_job *job, struct rewrite_plan *plan)
+{
+    struct rewrite_survey survey;
+    enum err err = rewrite_survey(job, &survey);
+
+    if (err != ERR_OK || survey.values == 0)
+        return err;
+    err = check_fields(job, survey.has_values);
+    if (err == ERR_OK && job->why.size == 0 && job->limits->retention_bytes > 0)
+        err = check_space(job, survey.rows);
+    if (err != ERR_OK || job->why.size > 0)
+        return err;
+    if (!survey.is_safe)
+        return scan_rows(job, plan, survey.may_merge);
+    plan->values = survey.values;
+    plan->oldest_ns = survey.oldest_ns;
+    plan->newest_ns = survey.newest_ns;
+    return ERR_OK;
 }
 
 enum err rewrite_plan_make(struct rewrite_job *job, const struct rewrite_readers *readers,
@@ -252,8 +264,6 @@ enum err rewrite_plan_make(struct rewrite_job *job, const struct rewrite_readers
     entry->from_ns = max_i64(entry->from_ns, bound_ns);
     if (err == ERR_OK)
         err = check_rows(job, &plan);
-    if (err == ERR_OK && job->limits->retention_bytes > 0 && plan.values > 0)
-        err = check_space(job, &plan);
     /* A center or a rollup also has what was pruned here. */
     if (err == ERR_OK && (readers->has_uplinks || readers->has_rollups))
         err = find_cutoff(job, MARK_UPLINK, &pruned_ns);

@@ -13,7 +13,7 @@
 #include "client/cli/rewrite/rewrite_readers.h"
 
 struct rewrite_plan {
-    uint64_t values, rows;        /* What the rewrite changes. */
+    uint64_t values;              /* What the rewrite changes. */
     int64_t oldest_ns, newest_ns; /* The times of those rows, if there are any. */
     uint64_t present;             /* So many of the values are at their targets already. */
     uint64_t expiring;            /* The selected values before the lower bound. */
@@ -22,7 +22,7 @@ struct rewrite_plan {
 /** Set the job's `floor_ns`. */
 MUST_CHECK enum err rewrite_plan_floor(struct rewrite_job *job);
 
-/** Raise the job's lower bound if retention requires that, and read all selected rows. If the
+/** Raise the job's lower bound if retention requires that, and check all selected rows. If the
  * rewrite cannot be done, the job's `why` says so afterward, and the plan is incomplete. */
 MUST_CHECK enum err rewrite_plan_make(struct rewrite_job *job,
                                       const struct rewrite_readers *readers,

@@ -121,18 +121,15 @@ static struct query_place get_place(struct reader *reader)
 
 void rewrite_record_put_progress(const struct rewrite_progress *progress, struct bytes *out)
 {
-    CHECK(progress->hashes.size <= REWRITE_HASHES_MAX * sizeof(uint64_t));
     bytes_put_u8(out, REWRITE_RECORD_VERSION);
     put_entry(&progress->entry, out);
     bytes_put_u64(out, progress->id);
     bytes_put_u64(out, progress->owner);
     bytes_put_u64(out, progress->site);
+    bytes_put_u8(out, progress->stage);
     bytes_put_u64(out, (uint64_t)progress->newest_ns);
     bytes_put_u64(out, progress->values);
-    bytes_put_u32(out, progress->shard);
-    put_place(progress->place, out);
-    put_place(progress->end, out);
-    bytes_put_slice(out, progress->hashes);
+    bytes_put_u64(out, progress->refused);
 }
 
 enum err rewrite_record_get_progress(struct slice bytes, struct rewrite_progress *ret_progress)
@@ -147,16 +144,47 @@ enum err rewrite_record_get_progress(struct slice bytes, struct rewrite_progress
     progress.id = reader_u64(&reader);
     progress.owner = reader_u64(&reader);
     progress.site = reader_u64(&reader);
+    progress.stage = reader_u8(&reader);
     progress.newest_ns = (int64_t)reader_u64(&reader);
     progress.values = reader_u64(&reader);
-    progress.shard = reader_u32(&reader);
-    progress.place = get_place(&reader);
-    progress.end = get_place(&reader);
-    progress.hashes = reader_slice(&reader, REWRITE_HASHES_MAX * sizeof(uint64_t));
-    if (!reader_done(&reader) || progress.hashes.size % sizeof(uint64_t) != 0)
+    progress.refused = reader_u64(&reader);
+    if (!reader_done(&reader) || progress.stage > REWRITE_CONVERTED)
         return corrupt_record();
     *ret_progress = progress;
     return ERR_OK;
+}
+
+void rewrite_record_put_cursor(const struct rewrite_cursor *cursor, struct bytes *out)
+{
+    bytes_put_u8(out, REWRITE_RECORD_VERSION);
+    bytes_put_u64(out, cursor->id);
+    bytes_put_u64(out, cursor->owner);
+    put_place(cursor->place, out);
+    put_place(cursor->end, out);
+    bytes_put_u64(out, cursor->digest);
+    bytes_put_u64(out, (uint64_t)cursor->newest_ns);
+    bytes_put_u64(out, cursor->values);
+    bytes_put_u64(out, cursor->refused);
+}
+
+bool rewrite_record_get_cursor(struct slice bytes, struct rewrite_cursor *ret_cursor)
+{
+    struct reader reader = reader_on(bytes.data, bytes.size);
+    bool is_known = reader_u8(&reader) == REWRITE_RECORD_VERSION;
+    struct rewrite_cursor cursor;
+
+    cursor.id = reader_u64(&reader);
+    cursor.owner = reader_u64(&reader);
+    cursor.place = get_place(&reader);
+    cursor.end = get_place(&reader);
+    cursor.digest = reader_u64(&reader);
+    cursor.newest_ns = (int64_t)reader_u64(&reader);
+    cursor.values = reader_u64(&reader);
+    cursor.refused = reader_u64(&reader);
+    if (!is_known || !reader_done(&reader))
+        return false;
+    *ret_cursor = cursor;
+    return true;
 }
 
 /* Append the entries of a history, except the oldest ones that make up `excess` bytes. Those of
@@ -293,7 +321,7 @@ static enum err change_records(struct millrace *m, struct rewrite_records *recor
     if (err != ERR_OK)
         return err;
     if (outcome.result == CONFIG_CONFLICT)
-        return err_set(ERR_SEQUENCE, "another millrace rewrite has taken over");
+        return err_set(ERR_SEQUENCE, REWRITE_TAKEN_OVER);
     records->progress_version = outcome.version;
     if (request.count == 2)
         records->history_version = outcome.version;

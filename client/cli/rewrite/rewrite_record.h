@@ -7,10 +7,15 @@
  *
  *     entry      string storage | string table | string options | string conditions
  *                | string scales | i64 from | i64 to | i64 time | u8 is abandoned
- *     progress   u8 version | entry | u64 ID | u64 owner | u64 site | i64 newest | u64 values
- *                | u32 shard | place | place | string hashes
+ *     progress   u8 version | entry | u64 ID | u64 owner | u64 site | u8 stage | i64 newest
+ *                | u64 values | u64 refused
  *     history    u8 version | for each, oldest first: entry
+ *     cursor     u8 version | u64 ID | u64 owner | place | place | u64 digest | i64 newest
+ *                | u64 values | u64 refused
  *     place      u32 series | i64 time
+ *
+ * A change of a document waits until the nodes have saved their metadata. What changes with each
+ * page, the *cursor*, is therefore in the state of the rewrite's mark in each shard.
  *
  * Limits   A site has one unfinished rewrite. The oldest entries leave a history that has reached
  *          REWRITE_HISTORY_SIZE_MAX, those of moves first, since repeating a move does no harm.
@@ -23,10 +28,11 @@
 #include "client/millrace.h"
 #include "storage/query/query.h"
 
+#define REWRITE_TAKEN_OVER "another millrace rewrite has taken over"
+
 enum {
     REWRITE_RECORD_VERSION = 1,
     REWRITE_TEXT_MAX = 8 * 1024,
-    REWRITE_HASHES_MAX = 60000, /* With the texts of an entry, they fit into a document. */
     REWRITE_HISTORY_SIZE_MAX = 128 * 1024,
 };
 
@@ -41,20 +47,34 @@ struct rewrite_entry {
     bool is_abandoned;
 };
 
+/* These numbers are stored. */
+enum rewrite_stage {
+    REWRITE_BEGUN,     /* Marks may be missing. A move stays at this stage. */
+    REWRITE_MARKED,    /* Each shard has had a mark, so values may have been converted. */
+    REWRITE_CONVERTED, /* All shards are done, and their marks are being removed. */
+};
+
 struct rewrite_progress {
     struct rewrite_entry entry;
-    uint64_t id;    /* It is random, and the marks of the rewrite have it too. */
-    uint64_t owner; /* A random number of the process that has saved this. */
-    uint64_t site;  /* It changes if the site is restored or recovered. */
+    uint64_t id;       /* A random number that identifies the rewrite. */
+    uint64_t owner;    /* A random number of the process that has saved this. */
+    uint64_t site;     /* It changes if the site is restored or recovered. */
+    uint8_t stage;     /* enum rewrite_stage */
+    int64_t newest_ns; /* At the last stage, the maximum of the cursors. */
+    uint64_t values;   /* At the last stage, the sum of the cursors. */
+    uint64_t refused;  /* Likewise. */
+};
 
-    /* The remaining members are for a rewrite in place. */
-    int64_t newest_ns; /* The latest timestamp that it has read; INT64_MIN at first. */
-    uint64_t values;   /* How many values it has read, up to `end`. */
-    uint32_t shard;    /* The earlier shards are done, and this one is done up to `place`. */
-    struct query_place place;
-    /* Up to `end`, a value is still unconverted only if its hash is among these u64s. */
-    struct query_place end;
-    struct slice hashes;
+struct rewrite_cursor {
+    uint64_t id, owner; /* As in the progress. */
+
+    /* The remaining members are for a rewrite in place. The rows before `place` are converted, and
+     * those from `end` on are not. The page between them may have been written in part. */
+    struct query_place place, end;
+    uint64_t digest;   /* Of the values that the page has once it is converted. */
+    int64_t newest_ns; /* The latest timestamp before `end`; INT64_MIN if there is none. */
+    uint64_t values;   /* How many values there are before `end`. */
+    uint64_t refused;  /* How many of those before `place` it could not convert. */
 };
 
 /** The site's records. A zeroed struct is empty and valid. */
@@ -72,6 +92,10 @@ void rewrite_record_put_progress(const struct rewrite_progress *progress, struct
 /** Decode untrusted bytes, which the result borrows. ERR_VERSION, ERR_CORRUPT. */
 MUST_CHECK enum err rewrite_record_get_progress(struct slice bytes,
                                                 struct rewrite_progress *ret_progress);
+
+void rewrite_record_put_cursor(const struct rewrite_cursor *cursor, struct bytes *out);
+/** Decode untrusted bytes. Returns false if they are no cursor of this release. */
+bool rewrite_record_get_cursor(struct slice bytes, struct rewrite_cursor *ret_cursor);
 
 /** Write a history that has the entries of `history`, and then `entry` unless it is NULL. */
 void rewrite_record_put_history(struct reader history, const struct rewrite_entry *entry,

@@ -147,19 +147,13 @@ static bool is_negated(const struct millrace_condition *condition)
     return condition->op[0] == '!';
 }
 
-bool rewrite_request_may_merge(const struct rewrite_request *request)
+bool rewrite_request_fixes(const struct rewrite_request *request, const char *tag)
 {
     const struct cli_select *rows = &request->rows;
 
-    for (uint32_t i = 0; i < request->tag_count; i++) {
-        bool is_fixed = false;
-
-        for (size_t j = 0; j < rows->conditions.count; j++)
-            is_fixed |= strcmp(rows->where[j].tag, request->tags[i].name) == 0 &&
-                        !is_negated(&rows->where[j]);
-        if (!is_fixed)
+    for (size_t i = 0; i < rows->conditions.count; i++)
+        if (strcmp(rows->where[i].tag, tag) == 0 && !is_negated(&rows->where[i]))
             return true;
-    }
     return false;
 }
 

@@ -68,10 +68,16 @@ static inline bool rewrite_request_moves_rows(const struct rewrite_request *requ
     return request->new_table != NULL || request->tag_count > 0;
 }
 
+static inline const char *rewrite_request_target_table(const struct rewrite_request *request)
+{
+    return request->new_table != NULL ? request->new_table : request->rows.table;
+}
+
 bool rewrite_request_is_in_place(const struct rewrite_request *request);
 
-/** Whether two selected series can have the same target. */
-bool rewrite_request_may_merge(const struct rewrite_request *request);
+/** Whether the conditions allow only one value of a tag. If that holds for all changed tags, no two
+ * selected series have the same target. */
+bool rewrite_request_fixes(const struct rewrite_request *request, const char *tag);
 
 /** What happens to a tag or a field. NULL if no option names it. */
 const struct rewrite_tag *rewrite_request_tag(const struct rewrite_request *request,

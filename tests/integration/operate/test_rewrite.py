@@ -48,6 +48,7 @@ ROWS = ['m,id=7 e=1009i,s="a b",t=20 1', "m,id=7 e=5400i,ok=true 2", "m,id=7 t=-
 @pytest.mark.parametrize("options, changed", [
     ("--where id=7,hall= --from 2ns --set-tag id=9", {1: ["m,id=9 e=5400i,ok=true 2"], 2: ["m,id=9 t=-40 5"]}),
     ("--drop-tag hall", {4: ["m,id=7 e=5400i,ok=true,u=3u 2"], 1: []}),
+    ("--where id=8 --set-tag site=a", {3: ["m,id=8,site=a e=6650i 3"]}),
     ("--set-tag id=7", {3: ["m,id=7 e=6650i 3"]}),
     ("--where 'hall=a\\,b' --drop-tag hall --set-tag 'room=a\\,b|.'", {4: ["m,id=7,room=a\\,b|. u=3u 2"]}),
     ("--to 2ns --rename-table n --scale t=1.8,32 --rename-field s=z", {0: ['n,id=7 e=1009i,t=68,z="a b" 1']}),
@@ -73,6 +74,9 @@ def test_a_rewrite_changes_its_selection_once(db, options, changed):
     ("m,id=8 k=1i 3", "--rename-field e=k", 1, "would replace m,id=8 k=1"),
     ("m,id=8 k=1i 3", "--rename-table n --rename-field e=k", 1, "would both become"),
     ("", "--scale e=0.001", 1, 'does not fit the integer field "e"'),
+    ("m,id=8 t=1e308 4", "--scale t=10", 1, "does not fit the float field"),
+    ("m,id=8 e=9007199254740993i 4", "--scale e=0.5 --rename-field e=k", 1, "does not fit the float field"),
+    ("m,id=8 e=-9223372036854775807i 4", "--scale e=2", 1, "does not fit the integer field"),
     ("", "--scale u=-1", 1, "does not fit the unsigned field"),
     ("", "--scale s=2", 1, "is no number"),
     ('n e="x" 9', "--rename-table n", 1, "does not fit the string field"),
@@ -148,9 +152,9 @@ def test_the_trail_has_each_rewrite(center):
         f"rewrite,fleet: audited,{event}: --scale v=2" for event in ("begin", "finish")]
 
 
-def finish_at_center(center, result, *options):
+def finish_at_center(center, result):
     command = shlex.split(result.stderr.split('at the center of uplink "hq": ')[1].splitlines()[0])
-    must(center.run(*command[1:], *options))
+    must(center.run(*command[1:]))
 
 
 @pytest.mark.parametrize("name, options, row", [("moved", "--where id=7 --set-tag id=9", "m,id=9 v=1"),
@@ -184,5 +188,5 @@ def test_a_center_that_ignores_deletes_gets_no_duplicates_unasked(cluster, cente
         result = rewrite(site, "--set-tag id=9 --allow-duplicates")
         wait_until(lambda: len(center.rows_of(site.name)) == 2, "the copy does not arrive")
         site.wait_sent()
-    finish_at_center(center, result, *["--again"] * ("--again" not in result.stderr))
+    finish_at_center(center, result)
     assert center.rows_of(site.name) == site.export() == [f"m,id=9 v=2 {NOW}"]

@@ -138,7 +138,7 @@ def interrupt(site, rewrite, rng, model):
     faults = [SMALL] + [MERGED] * (rewrite.in_place and rng.random() < 0.5)
     spared = {}
     # From its fifth step on, a new rewrite has a mark in both shards.
-    for step in rng.randint(5, 16), rng.randint(1, 12):
+    for step in rng.randint(5, 24), rng.randint(1, 16):
         process = start(site, rewrite.options, *faults, f"rewrite.step:stop:{step}")
         stopped = has_stopped(process)
         if stopped and (rewrite.in_place or rng.random() < 0.7):
@@ -235,6 +235,25 @@ def test_a_value_that_reaches_the_target_first_is_kept(db):
     db.write("n,id=1 v=-1 100\n")
     assert "v=100 at 1970-01-01T00:00:00.0000001Z would replace n,id=1 v=-1" in finish(process)
     assert process.returncode == 1 and values(db) == ["100"] and values(db, "n")[98:101] == ["99", "-1", "101"]
+
+
+def test_a_page_in_doubt_is_left_and_reported_after_any_repeat(db):
+    options = ["--table", "m", "--scale", "v=2"]
+    stop_after(db, options, lambda: values(db)[0] == "2", SMALL, MERGED).kill()
+    db.write("m,id=1 v=-1 2\n")
+    before = values(db)
+    stop_after(db, options, lambda: values(db)[-1] == "400", SMALL, MERGED).kill()
+    result = db.run("rewrite", "--db", db.database, *options)
+    assert result.returncode == 1 and "were left before the interruption" in result.stderr
+    assert values(db)[:10] == before[:10]
+
+
+def test_a_rewrite_in_place_is_not_resumed_without_its_marks(db):
+    options = ["--table", "m", "--scale", "v=2"]
+    stop_after(db, options, lambda: values(db)[0] == "2", SMALL).kill()
+    must(db.run("db", "drop", db.database, "--yes"))
+    assert db.run("rewrite", "--db", db.database, *options).returncode == 1
+    must(db.run("rewrite", "--abandon"))
 
 
 def test_an_abandoned_rewrite_in_place_is_not_begun_again(db):

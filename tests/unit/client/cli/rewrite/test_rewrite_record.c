@@ -35,7 +35,7 @@ static void assert_golden(const char *path, const struct bytes *bytes)
 Test(rewrite_record, writes_and_reads_the_golden_progress)
 {
     struct rewrite_progress progress = {
-        scaling(TEXT("\2id\0\0017")), 1, 2, 3, 4, 5, 6, {7, 8}, {9, 10}, TEXT("12345678")};
+        scaling(TEXT("\2id\0\0017")), 1, 2, 3, REWRITE_MARKED, 4, 5, 6};
     struct bytes first = {0}, second = {0};
 
     rewrite_record_put_progress(&progress, &first);
@@ -50,6 +50,22 @@ Test(rewrite_record, writes_and_reads_the_golden_progress)
     cr_assert(slice_equal(bytes_text(&first), bytes_text(&second)));
     first.data[0]++;
     cr_assert_eq(rewrite_record_get_progress(bytes_text(&first), &progress), ERR_VERSION);
+    bytes_fini(&first);
+    bytes_fini(&second);
+}
+
+Test(rewrite_record, writes_and_reads_the_golden_cursor)
+{
+    struct rewrite_cursor cursor = {1, 2, {3, 4}, {5, 6}, 7, 8, 9, 10}, read = {0};
+    struct bytes first = {0}, second = {0};
+
+    rewrite_record_put_cursor(&cursor, &first);
+    assert_golden(GOLDEN_DIR "/rewrite_cursor_v1.bin", &first);
+    cr_assert(
+        !rewrite_record_get_cursor((struct slice){(char *)first.data, first.size - 1}, &read));
+    cr_assert(rewrite_record_get_cursor(bytes_text(&first), &read));
+    rewrite_record_put_cursor(&read, &second);
+    cr_assert(slice_equal(bytes_text(&first), bytes_text(&second)));
     bytes_fini(&first);
     bytes_fini(&second);
 }
