@@ -1,5 +1,7 @@
 #include "client/cli/rewrite/cli_rewrite.h"
 
+#include <inttypes.h>
+
 #include "client/cli/common/cli_progress.h"
 #include "client/cli/common/cli_time.h"
 #include "client/cli/data/cli_filter.h"
@@ -107,37 +109,29 @@ static int report_unchanged(struct rewrite_command *command, enum err err)
 /* ---- Running ------------------------------------------------------------------------------- */
 
 /* Say what has arrived since the rewrite began, and is therefore as its device has written it. */
-static enum err tell_arrivals(struct rewrite_job *job)
+static void tell_arrivals(struct rewrite_job *job)
 {
-    const struct rewrite_request *request = job->request;
     struct changes_range range = rewrite_job_range(job, 0);
-    bool is_in_place = rewrite_request_is_in_place(request);
+    int64_t after_ns =
+        max_i64(range.from_ns, job->progress.newest_ns + (job->progress.newest_ns < INT64_MAX));
     uint64_t count = 0;
-    enum err err;
 
-    if (is_in_place && request->filter.size > 0)
-        return ERR_OK; /* The converted values may no longer match. */
-    err = is_in_place ? rewrite_job_count(
-                            job, rewrite_job_count_query(job, range.from_ns, range.to_ns), &count)
-                      : rewrite_move_count(job, &count);
-    if (is_in_place && count > job->values)
+    if (rewrite_request_is_in_place(job->request) &&
+        rewrite_job_count(job, rewrite_job_count_query(job, after_ns, range.to_ns), &count) !=
+            ERR_OK)
+        cli_error("rewrite", 0, "cannot check whether a device still writes: %s", err_detail());
+    else if (count > 0)
         cli_error("rewrite", 0,
                   "a device still writes these fields: %s arrived since the rewrite began, and "
                   "stayed as written. If it has the old unit, correct it, and then rewrite its "
                   "rows with --from %s",
-                  plural(count - job->values, "value").text,
-                  time_text(job->progress.newest_ns + 1).text);
-    else if (!is_in_place && count > 0)
+                  plural(count, "value").text, time_text(after_ns).text);
+    else if (job->late_values + job->unmoved > 0)
         cli_error("rewrite", 0,
-                  "a device still writes under the old name: %s arrived since the last pass. "
-                  "Correct the device, and then repeat the command with --again",
-                  plural(count, "value").text);
-    else if (!is_in_place && job->late_values > 0)
-        cli_error("rewrite", 0,
-                  "a device still writes under the old name: %s arrived during the rewrite, and "
-                  "moved too. Correct the device, and then repeat the command with --again",
-                  plural(job->late_values, "value").text);
-    return err;
+                  "a device still writes under the old name: %s arrived since the rewrite began, "
+                  "of which %" PRIu64 " moved too. Correct the device, and then repeat the command "
+                  "with --again",
+                  plural(job->late_values + job->unmoved, "value").text, job->late_values);
 }
 
 /* A move that has left rows is forgotten, so that its repeat checks them again. */
@@ -194,8 +188,7 @@ static int run_rewrite(struct rewrite_command *command, const char *event)
                   "value")
                .text);
     (void)fflush(stdout);
-    if (job->refused == 0 && tell_arrivals(job) != ERR_OK)
-        cli_error("rewrite", 0, "cannot check whether a device still writes: %s", err_detail());
+    tell_arrivals(job);
     rewrite_readers_tell_centers(&command->readers, job);
     if (job->refused > 0)
         return cli_error("rewrite", CLI_FAILED, "rows have changed meanwhile, so %s left%s%.*s",
@@ -309,7 +302,6 @@ static int report_earlier(struct rewrite_command *command, const struct rewrite_
 {
     struct rewrite_job *job = &command->job;
     struct rewrite_time began = time_text(floor_divide(earlier->time_ns, NS_PER_S) * NS_PER_S);
-    uint64_t count = 0;
 
     if (earlier->is_abandoned || !rewrite_record_is_same(earlier, &job->progress.entry))
         return cli_error("rewrite", CLI_FAILED,
@@ -322,10 +314,10 @@ static int report_earlier(struct rewrite_command *command, const struct rewrite_
     job->progress.entry = *earlier;
     if (rewrite_request_is_in_place(job->request))
         cli_error("rewrite", 0, "--again would convert the values a second time");
-    else if (rewrite_move_count(job, &count) == ERR_OK && count > 0)
+    else if (rewrite_move_count(job) == ERR_OK && job->unmoved > 0)
         cli_error("rewrite", 0,
                   "a device has written %s under the old name since; add --again to move those",
-                  plural(count, "value").text);
+                  plural(job->unmoved, "value").text);
     rewrite_readers_tell_centers(&command->readers, job);
     return CLI_OK;
 }

@@ -155,20 +155,25 @@ enum err rewrite_job_fetch(struct rewrite_job *job, const struct query *query,
                        query, result);
 }
 
-enum err rewrite_job_count(struct rewrite_job *job, struct query *query, uint64_t *ret_count)
+enum err rewrite_job_add_count(struct rewrite_job *job, const struct query *query, uint64_t *count)
 {
     struct millrace_result result = {0};
+    enum err err = query->from_ns < query->to_ns ? rewrite_job_fetch(job, query, &result) : ERR_OK;
+
+    *count += err == ERR_OK ? sum_counts(&result.columns) : 0;
+    result_fini(&result);
+    return err;
+}
+
+enum err rewrite_job_count(struct rewrite_job *job, struct query *query, uint64_t *ret_count)
+{
     uint64_t count = 0;
     enum err err = ERR_OK;
 
     if (query == NULL)
         return ERR_NO_MEMORY;
-    for (; err == ERR_OK && query->from_ns < query->to_ns && query->page.shard < job->shards;
-         query->page.shard++) {
-        err = rewrite_job_fetch(job, query, &result);
-        count += err == ERR_OK && result.row_count > 0 ? sum_counts(&result.columns) : 0;
-    }
-    result_fini(&result);
+    for (; err == ERR_OK && query->page.shard < job->shards; query->page.shard++)
+        err = rewrite_job_add_count(job, query, &count);
     free(query);
     if (err == ERR_OK)
         *ret_count = count;

@@ -54,6 +54,7 @@ struct rewrite_job {
 
     uint64_t values;      /* How many this process has moved or converted. */
     uint64_t late_values; /* How many of those have arrived while it ran. */
+    uint64_t unmoved;     /* How many have arrived after its last pass. */
     uint64_t refused;     /* How many it has left, because they would not fit or replace another. */
     struct bytes why;     /* Owned: a sentence about the first of those. */
     bool is_unsettled; /* Some rows were overwritten in every pass, and are still to be deleted. */
@@ -73,6 +74,9 @@ struct query *rewrite_job_count_query(struct rewrite_job *job, int64_t from_ns, 
 /** Run such a query in the shard of its page. `result` is as for query_fetch(). */
 MUST_CHECK enum err rewrite_job_fetch(struct rewrite_job *job, const struct query *query,
                                       struct millrace_result *result);
+/** The same, and add its counts to *count. */
+MUST_CHECK enum err rewrite_job_add_count(struct rewrite_job *job, const struct query *query,
+                                          uint64_t *count);
 /** Run it in all shards, add up its counts, and free it. It may be NULL. */
 MUST_CHECK enum err rewrite_job_count(struct rewrite_job *job, struct query *query,
                                       uint64_t *ret_count);

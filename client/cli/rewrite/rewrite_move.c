@@ -1,5 +1,7 @@
 #include "client/cli/rewrite/rewrite_move.h"
 
+#include <stdlib.h>
+
 #include "client/cli/common/cli_progress.h"
 #include "client/cli/rewrite/rewrite_delete.h"
 #include "client/cli/rewrite/rewrite_page.h"
@@ -173,37 +175,57 @@ static enum err move_shard(struct rewrite_job *job, uint32_t shard)
     return err;
 }
 
+/* The selection may include series that have all the new tags. A filter leaves those out. */
+static void put_unmoved(const struct rewrite_request *request, struct bytes *filter)
+{
+    bytes_put(filter, request->filter.data, request->filter.size);
+    for (uint32_t i = 0; request->new_table == NULL && i < request->tag_count; i++) {
+        row_filter_put_text(filter, ROW_FILTER_TAG, slice_from_text(request->tags[i].name));
+        row_filter_put_text(filter, ROW_FILTER_TEXT, slice_from_text(request->tags[i].value));
+        row_filter_put(filter, ROW_FILTER_NOT_EQUAL);
+        if (i > 0)
+            row_filter_put(filter, ROW_FILTER_OR);
+    }
+    if (request->filter.size > 0 && filter->size > request->filter.size)
+        row_filter_put(filter, ROW_FILTER_AND);
+}
+
+/* With `has_marks`, it skips the rows from before each shard's last pass, which are deleted. */
+static enum err count_unmoved(struct rewrite_job *job, bool has_marks, uint64_t *count)
+{
+    struct changes_range range = rewrite_job_range(job, 0);
+    struct query *query = rewrite_job_count_query(job, range.from_ns, range.to_ns);
+    struct bytes filter = {0};
+    enum err err = ERR_OK;
+
+    put_unmoved(job->request, &filter);
+    if (query == NULL || filter.failed)
+        err = err_set(ERR_NO_MEMORY, "a query");
+    for (uint32_t shard = 0; shard < job->shards && err == ERR_OK; shard++) {
+        query->filter = bytes_text(&filter);
+        query->page.shard = shard;
+        if (has_marks && job->request->filter.size == 0) {
+            err = rewrite_job_enter(job, shard);
+            query->changes.since = job->mark.mark.ranges[0].upto;
+        }
+        if (err == ERR_OK)
+            err = rewrite_job_add_count(job, query, count);
+    }
+    bytes_fini(&filter);
+    free(query);
+    return err;
+}
+
 enum err rewrite_move(struct rewrite_job *job)
 {
     enum err err = rewrite_job_take_marks(job);
 
     for (uint32_t shard = 0; shard < job->shards && err == ERR_OK; shard++)
         err = move_shard(job, shard);
-    return err;
+    return err == ERR_OK ? count_unmoved(job, true, &job->unmoved) : err;
 }
 
-/* The selection may include series that have all the new tags. A filter leaves those out. */
-enum err rewrite_move_count(struct rewrite_job *job, uint64_t *ret_count)
+enum err rewrite_move_count(struct rewrite_job *job)
 {
-    const struct rewrite_request *request = job->request;
-    struct changes_range range = rewrite_job_range(job, 0);
-    struct query *query = rewrite_job_count_query(job, range.from_ns, range.to_ns);
-    struct bytes filter = {0};
-    enum err err;
-
-    bytes_put(&filter, request->filter.data, request->filter.size);
-    for (uint32_t i = 0; request->new_table == NULL && i < request->tag_count; i++) {
-        row_filter_put_text(&filter, ROW_FILTER_TAG, slice_from_text(request->tags[i].name));
-        row_filter_put_text(&filter, ROW_FILTER_TEXT, slice_from_text(request->tags[i].value));
-        row_filter_put(&filter, ROW_FILTER_NOT_EQUAL);
-        if (i > 0)
-            row_filter_put(&filter, ROW_FILTER_OR);
-    }
-    if (request->filter.size > 0 && filter.size > request->filter.size)
-        row_filter_put(&filter, ROW_FILTER_AND);
-    if (query != NULL && !filter.failed)
-        query->filter = bytes_text(&filter);
-    err = rewrite_job_count(job, query, ret_count);
-    bytes_fini(&filter);
-    return err;
+    return count_unmoved(job, false, &job->unmoved);
 }

@@ -2,7 +2,7 @@
  * rewrite_move.h - gives the selected values other series or fields: copy, compare, delete.
  *
  * A shard is moved in passes. Each pass reads what the shard had when the pass began, and deletes
- * only what has been read back from its target and is still unchanged (rewrite_delete.h). The next
+ * only what has been found at its target and is still unchanged (rewrite_delete.h). The next
  * pass gets the rows that have arrived or changed meanwhile. The rows that remain are all the
  * progress there is, so a pass can be repeated after any failure.
  *
@@ -20,7 +20,7 @@
  * reads, writes and deletes. */
 MUST_CHECK enum err rewrite_move(struct rewrite_job *job);
 
-/** Count the selected values that are still to be moved. */
-MUST_CHECK enum err rewrite_move_count(struct rewrite_job *job, uint64_t *ret_count);
+/** Set `unmoved` for a move that has finished earlier. */
+MUST_CHECK enum err rewrite_move_count(struct rewrite_job *job);
 
 #endif

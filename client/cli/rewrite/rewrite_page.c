@@ -9,6 +9,7 @@
 #include "storage/base/check.h"
 #include "storage/base/integers.h"
 #include "storage/block/series_selector.h"
+#include "storage/query/digest_hash.h"
 #include "storage/text/quote.h"
 
 enum {
@@ -262,6 +263,7 @@ static void clear_page(struct rewrite_page *page)
     page->columns = (struct columns){0};
     page->rows = page->field_count = page->run_count = 0;
     page->value_count = 0;
+    page->is_written = false;
 }
 
 /* Append the rows from *place on, as many as one response has. */
@@ -383,6 +385,7 @@ struct page_lookup {
     struct rewrite_page *page;
     struct rewrite_job *job;
     enum rewrite_cell flag;
+    bool expects_copies;        /* The page has been written. */
     struct rewrite_page other;  /* The rows that have come back. */
     struct changes_page what;   /* The query of the present group. */
     struct changes_range range; /* Likewise. */
@@ -566,11 +569,98 @@ static bool may_have_rows(const struct page_lookup *lookup, uint32_t first, uint
     return false;
 }
 
+/* A digest does not hash the names of fields, so each field's is weighted by its name. */
+static uint64_t weigh(struct slice name, uint64_t count, uint64_t hash)
+{
+    return (hash + count) * (key_hash(name.data, name.size) | 1);
+}
+
+/* The digest that the targets of a run have if they hold its new values, and nothing else. */
+static uint64_t expected_digest(const struct rewrite_page *page, const struct rewrite_run *run)
+{
+    struct key_parts parts;
+    uint64_t series = 0, digest = 0;
+
+    CHECK(key_parse(run->target.data, run->target.size, &parts) == 0);
+    for (size_t i = 0; i < parts.tag_count; i++)
+        series += digest_hash_tag(parts.tags[i].name, parts.tags[i].value);
+    series = rand_mix(series);
+    for (const struct rewrite_column *field = page->fields;
+         field < page->fields + page->field_count; field++) {
+        uint64_t count = 0, hash = 0;
+
+        for (uint32_t row = run->first; row < run->first + run->count; row++) {
+            if (field->cells[row] == 0)
+                continue;
+            count++;
+            hash +=
+                digest_hash_value(digest_hash_row(series, page->times_ns[row]), field->after[row]);
+        }
+        digest += weigh(slice_from_text(field->name), count, hash);
+    }
+    return digest;
+}
+
+/* Add the digest of the group's targets in the lookup's shard. */
+static enum err add_stored_digest(struct page_lookup *lookup, uint64_t *digest)
+{
+    struct query *query = changes_reader_query(&lookup->range, lookup->what.table);
+    struct millrace_result result = {0};
+    const struct column *names, *counts, *hashes;
+    enum err err;
+
+    if (query == NULL)
+        return ERR_NO_MEMORY;
+    query_set_digest(query);
+    query->where_count = lookup->what.where_count;
+    query->field_count = lookup->what.field_count;
+    memcpy(query->where, lookup->where, sizeof lookup->where);
+    memcpy(query->fields, lookup->fields, sizeof lookup->fields);
+    err = rewrite_job_fetch(lookup->job, query, &result);
+    names = columns_find(&result.columns, COLUMN_TAG, "field");
+    counts = columns_find(&result.columns, COLUMN_FIELD, "count");
+    hashes = columns_find(&result.columns, COLUMN_FIELD, "hash");
+    for (uint32_t row = 0; names && counts && hashes && row < result.columns.rows; row++)
+        *digest += weigh(columns_text(names, row), counts->values[row], hashes->values[row]);
+    result_fini(&result);
+    free(query);
+    return err;
+}
+
+/* Compare by digests, which is cheaper than reading the rows. If they differ, nothing is known,
+ * since the query may also have covered other rows. */
+static enum err find_by_digest(struct page_lookup *lookup, uint32_t first, uint32_t end,
+                               bool *ret_found)
+{
+    const struct rewrite_page *page = lookup->page;
+    uint32_t row = page->runs[first].first;
+    uint32_t count = page->runs[end - 1].first + page->runs[end - 1].count - row;
+    uint64_t stored = 0, expected = 0;
+    enum err err = ERR_OK;
+
+    for (uint32_t shard = 0; shard < lookup->job->shards && err == ERR_OK; shard++) {
+        lookup->range.shard = shard;
+        if (may_have_rows(lookup, first, end, shard))
+            err = add_stored_digest(lookup, &stored);
+    }
+    for (uint32_t i = first; i < end; i++)
+        expected += expected_digest(page, &page->runs[i]);
+    *ret_found = err == ERR_OK && stored == expected;
+    for (struct rewrite_column *field = page->fields;
+         *ret_found && field < page->fields + page->field_count; field++) {
+        struct rewrite_column copy = {.before = field->after, .cells = field->cells};
+
+        join_fields(REWRITE_FOUND, &(struct field_pair){field, &copy}, row, row, count);
+    }
+    return err;
+}
+
 static enum err look_up_group(struct page_lookup *lookup, uint32_t first, uint32_t end)
 {
     const struct rewrite_page *page = lookup->page;
     struct changes_range *range = &lookup->range;
     int64_t last_ns = INT64_MIN;
+    bool is_found = false;
     enum err err = select_series(lookup, first, end);
 
     range->from_ns = INT64_MAX;
@@ -579,7 +669,10 @@ static enum err look_up_group(struct page_lookup *lookup, uint32_t first, uint32
         last_ns = max_i64(last_ns, last_time(page, &page->runs[i]));
     }
     range->to_ns = last_ns + (last_ns < INT64_MAX);
-    for (range->shard = 0; range->shard < lookup->job->shards && err == ERR_OK; range->shard++) {
+    if (err == ERR_OK && lookup->expects_copies)
+        err = find_by_digest(lookup, first, end, &is_found);
+    for (range->shard = 0; range->shard < lookup->job->shards && err == ERR_OK && !is_found;
+         range->shard++) {
         struct query_place place = CHANGES_PLACE_FIRST;
 
         if (!may_have_rows(lookup, first, end, range->shard))
@@ -646,6 +739,7 @@ enum err rewrite_page_look_up(struct rewrite_page *page, struct rewrite_job *job
     lookup->page = page;
     lookup->job = job;
     lookup->flag = flag;
+    lookup->expects_copies = flag == REWRITE_FOUND && page->is_written;
     begin_lookup(lookup);
     for (uint32_t i = 0; flag == REWRITE_FOUND && i < page->field_count; i++)
         for (uint8_t *cell = page->fields[i].cells, *end = cell + page->rows; cell < end; cell++)
@@ -757,19 +851,19 @@ void rewrite_page_note_doubt(const struct rewrite_page *page, struct rewrite_job
 
 /* ---- Writing ------------------------------------------------------------------------------- */
 
-static struct millrace_value value_at(const struct rewrite_column *field, uint32_t row)
+static void set_value(const struct rewrite_column *field, uint32_t row,
+                      struct millrace_value *value)
 {
-    struct millrace_value value = {.name = field->name, .type = (enum millrace_type)field->type};
-
+    value->name = field->name;
+    value->type = (enum millrace_type)field->type;
     if (field->type == FIELD_STRING) {
-        value.as.s.data = columns_text(field->source, row).data;
-        value.as.s.size = columns_text(field->source, row).size;
+        value->as.s.data = columns_text(field->source, row).data;
+        value->as.s.size = columns_text(field->source, row).size;
     } else if (field->type == FIELD_BOOL) {
-        value.as.b = field->after[row] != 0;
+        value->as.b = field->after[row] != 0;
     } else {
-        value.as.u = field->after[row];
+        value->as.u = field->after[row];
     }
-    return value;
 }
 
 static enum err write_run(const struct rewrite_page *page, struct millrace *writer,
@@ -786,7 +880,7 @@ static enum err write_run(const struct rewrite_page *page, struct millrace *writ
 
         for (uint32_t i = 0; i < page->field_count; i++)
             if ((page->fields[i].cells[row] & REWRITE_WRITE) != 0)
-                values[count++] = value_at(&page->fields[i], row);
+                set_value(&page->fields[i], row, &values[count++]);
         for (uint32_t at = 0; at < count && err == ERR_OK; at += FIELD_COUNT_MAX)
             err = (enum err)millrace_write(writer, series, page->times_ns[row], values + at,
                                            min_u32(count - at, FIELD_COUNT_MAX));
@@ -794,7 +888,7 @@ static enum err write_run(const struct rewrite_page *page, struct millrace *writ
     return err;
 }
 
-enum err rewrite_page_write(const struct rewrite_page *page, struct rewrite_job *job)
+enum err rewrite_page_write(struct rewrite_page *page, struct rewrite_job *job)
 {
     struct millrace_value *values = calloc(page->field_count + 1, sizeof *values);
     enum err err = values != NULL ? rewrite_job_ready_writer(job) : no_page_memory();
@@ -808,6 +902,7 @@ enum err rewrite_page_write(const struct rewrite_page *page, struct rewrite_job 
         }
     }
     free(values);
+    page->is_written = true;
     if (err == ERR_OK)
         err = (enum err)millrace_flush(job->writer, UINT32_MAX);
     return err == ERR_TOO_OLD ? ERR_OK : err;

@@ -54,6 +54,7 @@ struct rewrite_page {
     uint64_t value_count;
 
     /* The remaining members are private. */
+    bool is_written;
     struct columns columns;
     struct rewrite_sorted_run *sorted;
     uint32_t field_capacity, run_capacity, sorted_capacity;
@@ -100,6 +101,6 @@ void rewrite_page_note_doubt(const struct rewrite_page *page, struct rewrite_job
 
 /** Write the cells with REWRITE_WRITE, and wait until they are stored. Rows that retention has
  * reached meanwhile are skipped. Errors: those of millrace_write() and millrace_flush(). */
-MUST_CHECK enum err rewrite_page_write(const struct rewrite_page *page, struct rewrite_job *job);
+MUST_CHECK enum err rewrite_page_write(struct rewrite_page *page, struct rewrite_job *job);
 
 #endif

@@ -75,13 +75,29 @@ static double multiply_add(double value, double factor, double offset)
     return offset == 0 ? product : product + offset;
 }
 
+/* Scale a float that stands for a decimal with few digits as that decimal. False: it is none. */
+static bool scale_decimal(const struct rewrite_scale *scale, double value, double *ret_result)
+{
+    const double unit = 1e6, limit = (double)(FIELD_FIT_WHOLE_MAX / 2);
+    double digits, product, offset = (double)scale->whole_offset * unit;
+
+    if (fabs(value) > 1e9 || (double)scale->divisor * unit > limit || fabs(offset) > limit)
+        return false;
+    digits = (double)(int64_t)multiply_add(value, unit, copysign(0.5, value));
+    product = digits * (double)scale->whole_factor;
+    if (digits / unit != value || fabs(product) > limit)
+        return false;
+    *ret_result = (product + offset) / ((double)scale->divisor * unit); /* Only this rounds. */
+    return true;
+}
+
 static bool scale_float(const struct rewrite_scale *scale, struct line_field *field)
 {
     double value = float_from_bits(field->bits), result = INFINITY;
 
     if (!isfinite(value))
         return true;
-    if (scale->divisor != 0)
+    if (scale->divisor != 0 && !scale_decimal(scale, value, &result))
         result = multiply_add(value, (double)scale->whole_factor, (double)scale->whole_offset) /
                  (double)scale->divisor;
     if (!isfinite(result))

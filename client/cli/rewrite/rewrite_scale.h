@@ -3,7 +3,8 @@
  *
  * No float holds 0.001, so 1009 * 0.001 is 1.0090000000000001. The two numbers are therefore kept
  * as fractions with one divisor, a power of ten, and a value is divided last. The result for an
- * integer is then exact, or the nearest float.
+ * integer is then exact, or the nearest float. So is that for a reading with up to six decimals:
+ * 12.34 times 10 is 123.4, which also takes far less space than 123.39999999999999.
  *
  * INVARIANTS  The result has the same bits on every machine, so a rewrite that is repeated
  *             elsewhere recognizes its own copies. NaN and infinity stay as they are, and so does a

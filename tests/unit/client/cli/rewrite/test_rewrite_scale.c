@@ -39,6 +39,15 @@ Test(rewrite_scale, an_integer_gives_the_float_that_its_decimal_would)
     cr_assert_eq(scaled("0.27777777777777777777", FIELD_INT, 36, FIELD_FLOAT), float_to_bits(10));
 }
 
+Test(rewrite_scale, a_reading_with_decimals_stays_one)
+{
+    for (int value = -20000; value < 20000; value++)
+        cr_assert_eq(scaled("1.8,32", FIELD_FLOAT, float_to_bits(value / 100.0), FIELD_FLOAT),
+                     float_to_bits((value * 18 + 32000) / 1000.0), "%d", value);
+    cr_assert_eq(scaled("2", FIELD_FLOAT, float_to_bits(M_PI), FIELD_FLOAT),
+                 float_to_bits(2 * M_PI));
+}
+
 Test(rewrite_scale, integers_stay_exact_or_are_refused)
 {
     cr_assert_eq(scaled("0.1", FIELD_UINT, UINT64_MAX - 5, FIELD_UINT), UINT64_MAX / 10);
