@@ -385,7 +385,7 @@ struct page_lookup {
     struct rewrite_page *page;
     struct rewrite_job *job;
     enum rewrite_cell flag;
-    bool expects_copies;        /* The page has been written. */
+    bool expects_copies;        /* The page is written, and has all fields, as a digest does. */
     struct rewrite_page other;  /* The rows that have come back. */
     struct changes_page what;   /* The query of the present group. */
     struct changes_range range; /* Likewise. */
@@ -613,9 +613,7 @@ static enum err add_stored_digest(struct page_lookup *lookup, uint64_t *digest)
         return ERR_NO_MEMORY;
     query_set_digest(query);
     query->where_count = lookup->what.where_count;
-    query->field_count = lookup->what.field_count;
     memcpy(query->where, lookup->where, sizeof lookup->where);
-    memcpy(query->fields, lookup->fields, sizeof lookup->fields);
     err = rewrite_job_fetch(lookup->job, query, &result);
     names = columns_find(&result.columns, COLUMN_TAG, "field");
     counts = columns_find(&result.columns, COLUMN_FIELD, "count");
@@ -739,7 +737,7 @@ enum err rewrite_page_look_up(struct rewrite_page *page, struct rewrite_job *job
     lookup->page = page;
     lookup->job = job;
     lookup->flag = flag;
-    lookup->expects_copies = flag == REWRITE_FOUND && page->is_written;
+    lookup->expects_copies = flag == REWRITE_FOUND && page->is_written && job->field_count == 0;
     begin_lookup(lookup);
     for (uint32_t i = 0; flag == REWRITE_FOUND && i < page->field_count; i++)
         for (uint8_t *cell = page->fields[i].cells, *end = cell + page->rows; cell < end; cell++)
