@@ -185,14 +185,16 @@ static int64_t bound_of(const struct statement_item *cell)
 }
 
 /* The end of the times that the center has to rewrite itself. The site does not overwrite guarded
- * rows there, so those are among them. */
+ * rows there, so those are among them. A move may overlap the site's, and so also takes the times
+ * of which the site had only some rows. */
 static int64_t end_of_rewrite(const struct kept_rows *center, const struct cli_select *rows,
-                              int64_t covered_ns)
+                              int64_t covered_ns, bool only_moves)
 {
     int64_t guarded_ns = bound_of(&center->cells[EXPLAIN_GUARDED]);
-    int64_t end_ns =
-        covered_ns != INT64_MIN ? covered_ns : bound_of(&center->cells[EXPLAIN_CUTOFF]);
+    int64_t cutoff_ns = bound_of(&center->cells[EXPLAIN_CUTOFF]), end_ns = covered_ns;
 
+    if (covered_ns == INT64_MIN || (only_moves && cutoff_ns > covered_ns))
+        end_ns = cutoff_ns;
     end_ns = guarded_ns > end_ns ? guarded_ns : end_ns;
     return rows->has_to && rows->to_ns < end_ns ? rows->to_ns : end_ns;
 }
@@ -206,8 +208,8 @@ void cli_centers_tell_rewrite(const struct cli_centers *centers, const struct cl
 
     while (next_center(&reader, &center)) {
         bool keeps_all = slice_equal(center.cells[EXPLAIN_KEEPS].text, slice_from_text("all"));
-        int64_t end_ns =
-            end_of_rewrite(&center, rows, only_moves && keeps_all ? INT64_MAX : covered_ns);
+        int64_t end_ns = end_of_rewrite(
+            &center, rows, only_moves && keeps_all ? INT64_MAX : covered_ns, only_moves);
         struct bytes text = {0};
         struct tag own;
 

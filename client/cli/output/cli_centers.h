@@ -41,7 +41,8 @@ struct cli_centers_change {
  * Print the rewrite of the rows that only a center has, for each center that may have some.
  *
  * covered_ns   The site's rewrite converts all rows from this time on, and none before. With
- *              INT64_MIN, that is the site's cutoff at the time of the fetch.
+ *              INT64_MIN, that is the site's cutoff at the time of the fetch. Without `only_moves`,
+ *              the site must have had all of the center's rows from then on.
  * only_moves   Each value that changes gets another table, tag or field, so a repeat converts none
  *              twice. An uplink that ignores deletes then gets the rewrite of all times.
  */

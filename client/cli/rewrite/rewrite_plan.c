@@ -3,6 +3,7 @@
 #include <stdarg.h>
 
 #include "client/cli/common/cli_progress.h"
+#include "client/cli/common/cli_time.h"
 #include "client/cli/rewrite/rewrite_page.h"
 #include "client/cli/rewrite/rewrite_survey.h"
 #include "storage/base/clk.h"
@@ -247,6 +248,22 @@ static enum err check_rows(struct rewrite_job *job, struct rewrite_plan *plan)
     return ERR_OK;
 }
 
+/* Before `pruned_ns`, a center would have values that this site has converted among others that it
+ * no longer has. No command there could convert each of them exactly once. */
+static void check_centers(struct rewrite_job *job, int64_t oldest_ns, int64_t pruned_ns)
+{
+    char text[CLI_TIME_SIZE];
+
+    if (max_i64(oldest_ns, job->progress.entry.from_ns) >= pruned_ns)
+        return;
+    cli_time_format(pruned_ns, text);
+    refuse_plan(job,
+                "some values are from before %s, where a center may have more than this site, and "
+                "could not tell which are converted. Convert into a new field with --rename-field, "
+                "or leave those out with --from %s",
+                text, text);
+}
+
 enum err rewrite_plan_make(struct rewrite_job *job, const struct rewrite_readers *readers,
                            struct rewrite_plan *ret_plan)
 {
@@ -267,6 +284,8 @@ enum err rewrite_plan_make(struct rewrite_job *job, const struct rewrite_readers
     /* A center or a rollup also has what was pruned here. */
     if (err == ERR_OK && (readers->has_uplinks || readers->has_rollups))
         err = find_cutoff(job, MARK_UPLINK, &pruned_ns);
+    if (err == ERR_OK && readers->has_uplinks && rewrite_request_is_in_place(job->request))
+        check_centers(job, plan.oldest_ns, pruned_ns);
     entry->from_ns = max_i64(entry->from_ns, min_i64(pruned_ns, plan.oldest_ns));
     if (err == ERR_OK)
         *ret_plan = plan;

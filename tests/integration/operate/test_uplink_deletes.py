@@ -262,3 +262,25 @@ def test_the_printed_rewrite_converts_each_row_at_the_center_once(ends):
             site.wait_sent()
             finish(center, done.stderr)
             assert center.rows_of(site.name) == days(1, 2, 30, 40, value=4, series=f"meter,id={number},site=aft")
+
+
+def test_a_late_row_before_pruned_ones_leaves_no_gap_in_the_printed_rewrite(ends):
+    site, center = new_site(ends, "late"), ends[1]
+    write(site, days(1, 2, 10, 11))
+    with site.gateway():
+        site.wait_equal()
+        site.wait_sent()
+        site.delete("--table", "pump", "--to", "-5d")
+        write(site, days(12))
+        wait_until(lambda: len(center.rows_of(site.name)) == 5, "the late row does not arrive")
+        rewrite = "rewrite", "--db", site.database, "--table", "pump"
+        refused = site.run(*rewrite, "--scale", "v=2")
+        assert refused.returncode == 1 and site.export() == days(1, 2, 12), refused.stderr
+        bound = re.search(r"--rename-field, or leave those out with --from (\S+)$", refused.stderr)[1]
+        must(site.run(*rewrite, "--scale", "v=2", "--from", bound, "--dry-run"))
+        for change in ("--scale", "v=2", "--rename-field", "v=w"), ("--rename-field", "w=v"):
+            done = site.run(*rewrite, *change)
+            assert done.returncode == 0, done.stderr
+            site.wait_sent()
+            finish(center, done.stderr)
+    assert center.rows_of(site.name) == days(1, 2, 10, 11, 12, value=2)

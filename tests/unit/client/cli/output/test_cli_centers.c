@@ -54,7 +54,7 @@ Test(cli_centers, a_rewrite_at_the_center_has_its_names_and_ends_where_the_site_
     put_center("none", 0, 0);
     cli_centers_tell_rewrite(&centers, &rows, INT64_MIN, changes, 2, false);
     put_center("older", 20, 0);
-    cli_centers_tell_rewrite(&centers, &rows, 10 * NS_PER_S, changes, 2, true);
+    cli_centers_tell_rewrite(&centers, &rows, 10 * NS_PER_S, changes, 2, false);
     cr_assert_stderr_eq_str(LINE "--db fleet --table 'my meter' --where "
                                  "'site=ship-7,site_=aft,id!=7\\,8' --to 1970-01-01T00:00:10Z "
                                  "--set-tag site_=fore --scale site=2\n");
