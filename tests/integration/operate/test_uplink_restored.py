@@ -1,4 +1,5 @@
 """A center that has lost rows gets them again, and keeps the changes that were made there before."""
+import random
 import time
 
 import pytest
@@ -65,11 +66,12 @@ def test_a_split_center_gets_what_was_sent_after_its_backup_and_nothing_else(sit
         kept = set(change_at_center(site))
         back_up(site.center, tmp_path / "backup")
 
-        # These share their segment with the changed hours: by table, or by time.
+        # These share a table or an hour with the changed rows, and a seal puts them all into one segment.
         later = rows("oven", 213, 12, 20) + rows("pump", 2, 1, 3) + [f"oven,id=0 v=5 {time.time_ns()}"]
         send(site, later)
-        site.cluster.nodes[0].stop()
-        site.start()
+        later += [f'log,id=0 text="{random.Random(1).randbytes(100_000).hex()}" {DAY}']
+        send(site, later[-1:])
+        wait_until(lambda: list(site.cluster.nodes[0].dir.glob("**/*.mrs")), "the site does not seal")
         restore(site.center, tmp_path / "backup", "--split", 4)
         expected = kept - set(rows("oven", 212, 12) + rows("pump", 1, 1)) | set(later)
         wait_rows(site, expected)

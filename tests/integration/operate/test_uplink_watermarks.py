@@ -1,5 +1,6 @@
 """A center knows up to which time it has each site's rows, and lets no value hold beyond that."""
 import json
+import random
 import time
 import urllib.parse
 
@@ -87,6 +88,27 @@ def test_a_plant_that_is_offline_does_not_count_as_running(make_cluster):
     runs = values(center, f"SELECT duration(1ms) FROM machine WHERE site = 'ship-7' AND time >= {start} "
                           f"AND time < {end + 2 * S} GROUP BY run(state)")
     assert runs[0][1:] == [[stopped, "stop", (end - stopped) / 10**6], [end + S, "idle", 1000]]
+
+
+@pytest.mark.simulated
+def test_new_rows_that_overtake_a_backlog_do_not_advance_the_watermark_even_across_a_failover(make_cluster):
+    center = Center(make_cluster(shards=1, workers=1))
+    site = Site(small(make_cluster), center)
+    site.write("pump v=0")
+    with site.gateway():
+        wait_watermark(center, PLANT, time.time_ns())
+    end, start, numbers = freeze(center, PLANT), time.time_ns(), random.Random(1)
+    time.sleep(20)
+    center.cluster.node(center.cluster.nodes[0].status()["meta_leader"]).kill()
+    site.write("\n".join(f"pump,id={at % 10} v={numbers.random()} {start + at * 10**5}" for at in range(100_000)))
+    assert wait_watermark(center, PLANT, 1) == end
+    with site.gateway(bytes_per_second="20KB"):
+        site.write(f"valve v=1 {(live := time.time_ns())}")
+        wait_until(lambda: center.export("--table", "valve"), "the new row waits")
+        time.sleep(5)
+        assert watermarks(center)[PLANT]["watermark"] < start and len(center.export("--table", "pump")) < 100_000
+        wait_watermark(center, PLANT, live)
+        assert len(center.export("--table", "pump")) == 100_001
 
 
 @pytest.mark.simulated
