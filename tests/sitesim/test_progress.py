@@ -1,4 +1,5 @@
 """Writers make progress behind long and thin links, and under overload. Each test prints its figure."""
+import contextlib
 import itertools
 import json
 import random
@@ -10,10 +11,10 @@ import time
 
 import pytest
 
-from harness import BIN
+from harness import BIN, mqtt
 from harness.python_package import built_package
 from sitesim.search import library, operations
-from sitesim.search.clients import CLIENTS, HttpClient, Outcome, series_of
+from sitesim.search.clients import CLIENTS, NANOSECONDS, HttpClient, MqttClient, Outcome, series_of
 from sitesim.search.faults import Injector
 from sitesim.search.gateway import Gateway
 from sitesim.search.plan import Fault, Habits, Layout
@@ -108,6 +109,50 @@ def test_overload_does_not_lower_the_rate(port, bottleneck, factor):
     share = Overload(port, bottleneck).goodput(factor * Overload.FITTING)
     print(f"figure: acknowledged rows have used {share:.0%} of the rate")
     assert share >= 0.8
+
+
+def publish_until(end, world, node, number, in_flight, acknowledged):
+    """Like a stock MQTT client, it keeps messages of 1 kB in flight, and connects again after a failure."""
+    rng, times = random.Random(number), itertools.count(1)
+
+    def publish(connection):
+        time_s = next(times)
+        line = f'pump,id=d{number} padding="{padding(rng, 1000)}" {world.first_time + time_s}{NANOSECONDS}'
+        connection.send(mqtt.publish(MqttClient.VERSION, "pump", line, number=time_s))
+
+    while now() < end:
+        with world.writers_host, MqttClient(world.site) as client, contextlib.suppress(OSError):
+            client.connect(node)
+            connection = client.connections[node]
+            connection.socket.settimeout(30)
+            for _ in range(in_flight):
+                publish(connection)
+            while now() < end and (response := connection.read()) and response.kind == mqtt.PUBACK:
+                if response.body[2:3] in (b"", b"\0"):
+                    acknowledged.append(now())
+                publish(connection)
+        time.sleep(1)
+
+
+@pytest.mark.parametrize("clients", [10, in_sweep(100)])
+def test_devices_with_many_messages_in_flight_do_not_lower_the_rate(clients):
+    """Both followers have 256 kbit/s. The rate of devices with few messages in flight shows what fits."""
+    world = new_world(shards=4, seal_bytes="64MiB")
+    leader = world.site.leader()
+    for node in world.site.nodes:
+        if node is not leader:
+            world.link(leader.host, node.host).bytes_per_s = 32_000
+
+    def rate(count, in_flight, settle_s, measure_s):
+        settled, acknowledged = now() + settle_s, []
+        with threads() as start:
+            for number in range(count):
+                start(publish_until, settled + measure_s, world, leader, number, in_flight, acknowledged)
+        return sum(settled <= moment < settled + measure_s for moment in acknowledged) / measure_s
+
+    fitting, overloaded = rate(10, 3, 5, 10), rate(clients, 20, 15, 30)
+    print(f"figure: {overloaded:.1f} messages a second were acknowledged, and {fitting:.1f} fit")
+    assert fitting >= 18 and overloaded >= 0.8 * fitting
 
 
 @pytest.mark.parametrize("rows, row_bytes, is_sudden", [(600, 200, False), (600, 200, True), (1, 60_000, False)])

@@ -256,6 +256,14 @@ static bool place_plain(struct payload_ties_source *ties, const struct payload_p
     return true;
 }
 
+/* A source repeats all messages of a request that has failed. So an overloaded shard admits them
+ * one by one, and those that it has taken are stored in time. */
+static void begin_message(struct ingest_request *request)
+{
+    ingest_begin_rows(request);
+    request->is_admitted = false;
+}
+
 uint32_t decode_payload_put_run(struct ingest_request *request, struct decode_payload_run *run)
 {
     struct cached_series *series[PAYLOAD_RUN_MAX];
@@ -265,7 +273,7 @@ uint32_t decode_payload_put_run(struct ingest_request *request, struct decode_pa
     struct ingest_run *rows;
     uint32_t at = 0;
 
-    ingest_begin_rows(request);
+    begin_message(request);
     rows = ingest_run_begin(request);
     find_all(request, run, known, series);
     for (; rows != NULL && at < run->count && series[at] != NULL; at++) {
@@ -295,7 +303,7 @@ uint32_t decode_payload_put_run(struct ingest_request *request, struct decode_pa
 
 enum err decode_payload_put(struct ingest_request *request, struct decode_payload_rows *rows)
 {
-    ingest_begin_rows(request);
+    begin_message(request);
     for (; rows->at < rows->count; rows->at++) {
         enum err err = ERR_OK;
 
