@@ -246,7 +246,8 @@ const struct setting settings[] = {
      "applies. It must be at most a third of raft.election."},
     {"raft.idle_heartbeat", SETTING_TIME, AT(raft.idle_heartbeat_ms), 5, 20 * SECOND, "",
      "raft.heartbeat if that is set, or else a third of raft.election, at most 100ms",
-     "Interval between heartbeats while all followers have everything, if it is longer than "
+     "Interval between heartbeats while all followers have everything or a link is full, "
+     "if it is longer than "
      "raft.heartbeat. It must be at most a third of raft.election."},
 
     {"log.file_bytes", SETTING_SIZE, AT(log.file_bytes), 32 * MIB, GIB, "64MiB", NULL,

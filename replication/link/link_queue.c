@@ -6,6 +6,7 @@
 
 #include "storage/base/bytes.h"
 #include "storage/base/check.h"
+#include "storage/base/integers.h"
 
 /* RAFT frames have no answer, so their request number only tells the queues apart. Otherwise pieces
  * of a bulk frame would be mixed up with the urgent frames between them. */
@@ -69,7 +70,7 @@ static struct link_item *pop(struct link_list *list)
 
 void link_queue_init(struct link_queue *queue, uint64_t bytes_max)
 {
-    *queue = (struct link_queue){.bytes_max = bytes_max};
+    *queue = (struct link_queue){.bytes_max = bytes_max, .join_bytes_max = LINK_PIECE_BYTES};
 }
 
 void link_queue_fini(struct link_queue *queue)
@@ -118,12 +119,13 @@ static enum err note_group(struct link_queue *queue, struct link_item *item, uin
 }
 
 /* Find the item for a message of that size: the last one if it has space, or else a new one. */
-static struct link_item *item_for_message(struct link_list *list, size_t size, bool urgent)
+static struct link_item *item_for_message(struct link_queue *queue, size_t size, bool urgent)
 {
+    struct link_list *list = urgent ? &queue->urgent : &queue->bulk;
     struct link_item *item = list->tail;
 
     if (item != NULL && item->type == FRAME_RAFT && item->buf == NULL && item->sent == 0 &&
-        item->bytes.size + size <= LINK_PIECE_BYTES)
+        item->bytes.size + size <= queue->join_bytes_max)
         return item;
     item = calloc(1, sizeof *item);
     if (item == NULL)
@@ -146,7 +148,7 @@ static enum err put_message(struct link_queue *queue, uint32_t group,
         return err_set(ERR_BUSY, "link: %" PRIu64 " bytes are queued", list->bytes);
     if (size > FRAME_PAYLOAD_MAX)
         return err_set(ERR_TOO_LARGE, "link: message of %zu bytes", size);
-    item = item_for_message(list, size, urgent);
+    item = item_for_message(queue, size, urgent);
     if (item == NULL || (!urgent && note_group(queue, item, group) != ERR_OK))
         return err_set(ERR_NO_MEMORY, "link: message of %zu bytes", size);
     before = item->bytes.size;
@@ -207,12 +209,13 @@ static void forget_groups(struct link_queue *queue, struct link_item *item)
 }
 
 /* Put the next frame of the list's first item into the batch. It has all of the item, or a
- * piece. */
-static void take_frame(struct link_queue *queue, struct link_list *list, struct link_batch *batch)
+ * piece of `size_max`. */
+static void take_frame(struct link_queue *queue, struct link_list *list, size_t size_max,
+                       struct link_batch *batch)
 {
     struct link_item *item = list->head;
     size_t left = item_size(item) - item->sent;
-    size_t size = list == &queue->bulk && left > LINK_PIECE_BYTES ? LINK_PIECE_BYTES : left;
+    size_t size = min_size(left, size_max);
     const uint8_t *data = size == 0 ? NULL : item_data(item) + item->sent;
     struct frame_header *header = &batch->headers[batch->frame_count++];
 
@@ -223,6 +226,7 @@ static void take_frame(struct link_queue *queue, struct link_list *list, struct 
     if (size > 0)
         batch->parts[batch->part_count++] = uv_buf_init((char *)data, (unsigned)size);
     batch->bytes += sizeof *header + size;
+    batch->bulk_bytes += list == &queue->bulk ? sizeof *header + size : 0;
     item->sent += size;
     list->bytes -= size;
     if (size == left) {
@@ -233,17 +237,19 @@ static void take_frame(struct link_queue *queue, struct link_list *list, struct 
     }
 }
 
-bool link_queue_take(struct link_queue *queue, struct link_batch *batch)
+bool link_queue_take(struct link_queue *queue, uint64_t bulk_bytes_max, struct link_batch *batch)
 {
     CHECK(batch->sent == NULL);
     batch->part_count = 0;
     batch->frame_count = 0;
-    batch->bytes = 0;
+    batch->bytes = batch->bulk_bytes = 0;
     while (batch->frame_count < LINK_BATCH_FRAMES && batch->bytes < LINK_BATCH_BYTES) {
         if (queue->urgent.head != NULL)
-            take_frame(queue, &queue->urgent, batch);
-        else if (queue->bulk.head != NULL)
-            take_frame(queue, &queue->bulk, batch);
+            take_frame(queue, &queue->urgent, SIZE_MAX, batch);
+        else if (queue->bulk.head != NULL && batch->bulk_bytes < bulk_bytes_max)
+            take_frame(queue, &queue->bulk,
+                       (size_t)min_u64(bulk_bytes_max - batch->bulk_bytes, LINK_PIECE_BYTES),
+                       batch);
         else
             break;
     }

@@ -2,6 +2,7 @@
 
 #include <inttypes.h>
 
+#include "replication/raft/group_idle.h"
 #include "replication/raft/guards.h"
 #include "replication/raft/raft_wire.h"
 #include "storage/base/check.h"
@@ -334,13 +335,24 @@ static bool make_heartbeat(struct group *group, struct group_message *message)
     return match == 0 || append->prev_term != 0;
 }
 
+/* On a thin link, the heartbeats of all groups and their responses would crowd out the entries. */
+static bool can_wait_for_beat(struct group *group, const struct group_peer *peer, uint64_t now_ms)
+{
+    return group->options.idle_ms > group->options.heartbeat_ms && peer->empty_ms != 0 &&
+           !peer->probing && group->io.link_is_full != NULL &&
+           now_ms < group_idle_next_beat(group->options.server, group->options.idle_ms,
+                                         peer->empty_ms) &&
+           group->io.link_is_full(group->io.ctx, peer->server);
+}
+
 static void send_heartbeat(struct group *group, struct group_peer *peer,
                            struct group_message *message, bool queued)
 {
     uint64_t now_ms = group_clock(group);
 
     if ((guard_overtake(group, queued) && !make_heartbeat(group, message)) ||
-        guard_empties(group, peer, &message->append, now_ms)) {
+        guard_empties(group, peer, &message->append, now_ms) ||
+        can_wait_for_beat(group, peer, now_ms)) {
         group_message_free(message);
         return;
     }

@@ -66,6 +66,14 @@ static uint64_t io_link_busy_ms(void *ctx, uint64_t server, bool is_leader)
                : 0;
 }
 
+static bool io_link_is_full(void *ctx, uint64_t server)
+{
+    const struct replica *replica = ctx;
+
+    return replica->worker->phase != WORKER_CLOSING &&
+           links_is_full(replica->worker->links, server);
+}
+
 static bool io_send_queued(void *ctx, struct group *group, uint64_t to)
 {
     struct replica *replica = ctx;
@@ -185,6 +193,7 @@ static struct group_io group_io_of(struct replica *replica)
         .append = io_append,
         .send = io_send,
         .send_queued = io_send_queued,
+        .link_is_full = io_link_is_full,
         .link_busy_ms = io_link_busy_ms,
         .apply = io_apply,
         .leader = io_leader,

@@ -2,8 +2,12 @@
 
 The sweep measures times. These tests only wait for the state that lets a site go on.
 """
+import base64
+import concurrent.futures
 import contextlib
 import itertools
+import json
+import random
 import signal
 import time
 
@@ -11,10 +15,10 @@ import pytest
 
 from faults import clients
 from faults.catalog import FAULTS
-from faults.network import isolated, obstacle
+from faults.network import command, isolated, obstacle
 from faults.sites import Site
 from faults.trials import choose, naming
-from harness import BIN, cannot_run, wait_until
+from harness import BIN, cannot_run, must, run, wait_until
 
 
 @pytest.fixture(autouse=True, scope="module")
@@ -98,3 +102,32 @@ def lost_packets(logs):
 @pytest.mark.extra
 def test_a_leader_whose_packets_are_lost_is_replaced_and_named(tmp_path):
     isolated(lost_packets, str(tmp_path))
+
+
+def overloaded_links(logs):
+    def post(number):
+        rng = random.Random(number)
+        with contextlib.closing(clients.Connection(leader, clients.PATIENCE_S)) as connection:
+            while len(acknowledged) < 100:
+                if connection.write(f'load,id={number} text="{base64.b64encode(rng.randbytes(3000)).decode()}"'):
+                    time.sleep(1)
+                else:
+                    acknowledged.append(number)
+
+    acknowledged = []
+    with loaded_site("joined", logs) as site:
+        pass
+    leader, *followers = site.ranking()
+    for node in followers:
+        command(f"tc qdisc add dev {node.host.port} root tbf rate 256kbit burst 4kb latency 1s")
+    with concurrent.futures.ThreadPoolExecutor(40) as pool:
+        list(pool.map(post, range(40)))
+    for node in followers:
+        queue, = json.loads(must(run("tc", "-json", "-stats", "qdisc", "show", "dev", node.host.port)))
+        assert queue["drops"] <= 5 < queue["overlimits"], queue
+
+
+@pytest.mark.extra
+def test_overload_does_not_overflow_the_queue_of_a_thin_link(tmp_path):
+    """With the kernel's own TCP, which the simulation lacks. Its losses would hold up heartbeats for seconds."""
+    isolated(overloaded_links, str(tmp_path))

@@ -73,16 +73,16 @@ Test(link, messages_of_one_turn_leave_in_one_frame)
     start_node(&site.nodes[1], 1 << 24);
     wait_until_up(&site);
     links_stats(site.nodes[0].links, &before);
-    for (int i = 0; i < 100; i++)
+    for (int i = 0; i < 60; i++)
         links_message(site.nodes[0].links, 2, 5, append_of(3, 1, 50), false);
     cr_assert(links_queued(site.nodes[0].links, 2, 5));
     cr_assert_not(links_queued(site.nodes[0].links, 2, 4));
-    while (site.nodes[1].messages < 100)
+    while (site.nodes[1].messages < 60)
         turn(&site);
     links_stats(site.nodes[0].links, &after);
     cr_assert_eq(after.frames_out - before.frames_out, 1);
     cr_assert_not(links_queued(site.nodes[0].links, 2, 5));
-    cr_assert_eq(site.nodes[1].entry_bytes, 100 * 50);
+    cr_assert_eq(site.nodes[1].entry_bytes, 60 * 50);
     site_close(&site);
 }
 

@@ -63,7 +63,7 @@ static enum err put_entry(uint32_t group, uint32_t size)
 static bool take(void)
 {
     link_batch_done(&batch);
-    return link_queue_take(&queue, &batch);
+    return link_queue_take(&queue, UINT64_MAX, &batch);
 }
 
 /* The frames of the batch, checked as who gets them does. */
@@ -120,6 +120,21 @@ Test(link_queue, what_is_urgent_waits_behind_no_more_than_one_batch)
     while (batch.headers[batch.frame_count - 1].flags == FRAME_MORE)
         cr_assert(take());
     cr_assert_not(take());
+}
+
+Test(link_queue, a_limit_cuts_bulk_data_but_no_urgent_frame)
+{
+    cr_assert_eq(put_frame(10, 5000, false), ERR_OK);
+    cr_assert_not(link_queue_take(&queue, 0, &batch));
+    cr_assert_eq(put_frame(1, 3000, true), ERR_OK);
+    cr_assert(link_queue_take(&queue, 2000, &batch));
+    expect_frames((uint64_t[]){1, 10}, 2);
+    cr_assert_eq(batch.headers[0].size, 3000);
+    cr_assert_eq(batch.headers[1].flags, FRAME_MORE);
+    cr_assert_eq(batch.bulk_bytes, sizeof(struct frame_header) + 2000);
+    cr_assert(take());
+    cr_assert_eq(batch.headers[0].size, 3000);
+    cr_assert_eq(batch.headers[0].flags, 0);
 }
 
 Test(link_queue, a_batch_has_so_many_frames_and_no_more)

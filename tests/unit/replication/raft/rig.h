@@ -49,6 +49,7 @@ struct rig_node {
     bool refuse_apply, disk_hangs, loads_fail;
     bool bulk_queued;    /* What io.send_queued says. */
     bool links_are_busy; /* For io.link_busy_ms. */
+    bool links_are_full; /* For io.link_is_full. */
     const char *fatal;
     struct {
         uint64_t index, term, position;
@@ -130,6 +131,12 @@ static bool rig_send_queued(void *ctx, struct group *group, uint64_t to)
     (void)group;
     (void)to;
     return ((struct rig_node *)ctx)->bulk_queued;
+}
+
+static bool rig_link_is_full(void *ctx, uint64_t server)
+{
+    (void)server;
+    return ((struct rig_node *)ctx)->links_are_full;
 }
 
 static uint64_t rig_link_busy_ms(void *ctx, uint64_t server, bool is_leader)
@@ -237,6 +244,7 @@ static inline void rig_start(struct rig *rig, uint64_t server)
         .append = rig_append,
         .send = rig_send,
         .send_queued = rig_send_queued,
+        .link_is_full = rig_link_is_full,
         .link_busy_ms = rig_link_busy_ms,
         .apply = rig_apply,
         .leader = rig_leader,

@@ -41,6 +41,30 @@ Test(group_idle, beats_are_regular_and_differ_between_servers)
     }
 }
 
+/* A server that is cut off keeps the group from being idle, and collects what it is sent. */
+Test(group_idle, a_full_link_gets_one_heartbeat_for_each_beat)
+{
+    uint64_t leader;
+    struct rig *rig = idle_rig(0, &leader);
+    uint64_t follower = leader % 3 + 1, term = rig_state(rig, leader).term;
+    uint32_t counts[2] = {0};
+
+    rig->cut[leader][follower] = rig->cut[follower][leader] = true;
+    rig_run(rig, 5 * IDLE_MS);
+    for (int is_full = 0; is_full <= 1; is_full++) {
+        rig->nodes[leader].links_are_full = is_full;
+        rig_forget_lost(rig);
+        rig_run(rig, 10 * IDLE_MS);
+        for (uint32_t i = 0; i < rig->lost_count; i++)
+            counts[is_full] +=
+                rig->lost[i].from == leader && rig->lost[i].message->kind == GROUP_APPEND;
+    }
+    cr_assert_geq(counts[0], 20);
+    cr_assert(counts[1] >= 9 && counts[1] <= 11, "%u heartbeats", counts[1]);
+    cr_assert(rig_state(rig, leader).leading && rig_state(rig, leader).term == term);
+    rig_free(rig);
+}
+
 /* That is what makes the wake-ups of a node independent of the number of its groups. */
 Test(group_idle, a_server_wakes_only_for_its_own_beats_and_those_of_its_peers)
 {
