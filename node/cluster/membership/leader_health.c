@@ -264,6 +264,10 @@ void leader_health_assess(struct leader_health *health, struct members *members,
     if (health->own.unwell && health->unwell_ms == 0 && is_slow &&
         is_leading(members->self, self, members, facts))
         suspect_overload(health, members, facts->now_ms);
+    if (facts->has_backlog)
+        health->backlog_ms = facts->now_ms;
+    if (facts->now_ms >= health->backlog_ms + LED_LATELY_MS)
+        health->stays_until_ms = 0;
     if (!health->own.unwell || health->unwell_ms == 0)
         health->unwell_ms = health->own.unwell ? facts->now_ms : 0;
     health->own.invites = facts->meta_leader == self && !facts->lacks_broker &&

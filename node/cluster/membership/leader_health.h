@@ -21,8 +21,9 @@
  * PATIENCE    Probation only keeps a group from going home. An unwell leader hands over regardless,
  *             but first waits for LEADER_HEALTH_PATIENCE_MS if that node has itself been unwell
  *             while it led. Each further such failure doubles that time.
- * OVERLOAD    If a node is slow as soon as it has taken over from one that was, the load is to
- *             blame. It then stays for LEADER_HEALTH_OVERLOAD_MS, or until it is well again.
+ * OVERLOAD    If a node is slow and has a backlog as soon as it has taken over from one that was
+ *             slow, the load is to blame. It then stays for LEADER_HEALTH_OVERLOAD_MS, or until it
+ *             is well again or the backlog has ended.
  * GATHERS     The shards of a small site gather on the meta leader, if that invites them and is not
  *             on probation. Otherwise they gather on the leader of the first shard, while its
  *             reports arrive.
@@ -79,6 +80,7 @@ struct leader_health {
     uint64_t assessed_ms;
     uint64_t unwell_ms;      /* Since when this node is unwell; 0: it is not. */
     uint64_t stays_until_ms; /* Until then, it blames the load. */
+    uint64_t backlog_ms;     /* When it last had a backlog. */
     uint32_t cost_us;
     uint32_t strikes; /* Rises in each tick in which this node is worse, and falls in the others. */
 };
@@ -90,6 +92,7 @@ struct leader_facts {
     uint64_t meta_leader, first_shard_leader; /* 0: not known. */
     bool lacks_broker;     /* As the meta leader, it is not connected to all MQTT brokers. */
     uint64_t leader_slots; /* A bit for each member that leads some other group. */
+    bool has_backlog;      /* Writes wait for a link or for an overloaded shard. */
 };
 
 /** Take a member's report. */

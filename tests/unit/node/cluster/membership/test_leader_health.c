@@ -11,7 +11,7 @@ enum { NODES = 3, TICK_MS = LEADER_HEALTH_TICK_MS, FLIGHTS = 64, SLOW_MS = 80, A
 static struct machine {
     struct members members;
     struct leader_health health;
-    bool stopped, lacks_broker;
+    bool stopped, lacks_broker, has_backlog;
     uint32_t delay_ms; /* Of what it sends. */
 } machines[NODES + 1];
 static bool cut[NODES + 1][NODES + 1];
@@ -25,7 +25,8 @@ static uint64_t meta_leader = 1, shard_leader = 1;
 static void tick(uint64_t id)
 {
     struct machine *machine = &machines[id];
-    struct leader_facts facts = {now_ms, 300, meta_leader, shard_leader, machine->lacks_broker, 0};
+    struct leader_facts facts = {
+        now_ms, 300, meta_leader, shard_leader, machine->lacks_broker, 0, machine->has_backlog};
 
     leader_health_assess(&machine->health, &machine->members, &facts);
     for (uint64_t to = 1; to <= NODES; to++)
@@ -251,7 +252,7 @@ Test(leader_health, a_node_that_was_unwell_as_a_leader_is_better_only_after_a_gr
     }
 }
 
-Test(leader_health, a_leader_that_is_slow_as_soon_as_it_takes_over_from_a_slow_one_blames_the_load)
+static void take_over_from_a_slow_leader_and_be_slow(void)
 {
     meta_leader = shard_leader = 2;
     machines[2].delay_ms = SLOW_MS;
@@ -260,6 +261,29 @@ Test(leader_health, a_leader_that_is_slow_as_soon_as_it_takes_over_from_a_slow_o
     machines[2].delay_ms = 0;
     run(1000);
     make_the_leader_unwell(SLOW_MS);
+}
+
+Test(leader_health, a_second_slow_leader_without_a_backlog_hands_over)
+{
+    take_over_from_a_slow_leader_and_be_slow();
+    cr_assert_eq(rating(1, 3), PEER_BETTER);
+}
+
+Test(leader_health, a_leader_that_blames_the_load_hands_over_when_the_backlog_has_ended)
+{
+    machines[1].has_backlog = true;
+    take_over_from_a_slow_leader_and_be_slow();
+    machines[1].has_backlog = false;
+    run(3000);
+    cr_assert_eq(rating(1, 3) & PEER_BETTER, 0);
+    run(3000);
+    cr_assert_eq(rating(1, 3), PEER_BETTER);
+}
+
+Test(leader_health, a_leader_that_is_slow_as_soon_as_it_takes_over_from_a_slow_one_blames_the_load)
+{
+    machines[1].has_backlog = true;
+    take_over_from_a_slow_leader_and_be_slow();
     run(LEADER_HEALTH_OVERLOAD_MS - TICK_MS);
     cr_assert_eq((rating(1, 2) | rating(1, 3)) & PEER_BETTER, 0);
     run(TICK_MS);
