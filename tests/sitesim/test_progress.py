@@ -328,3 +328,27 @@ def test_the_healthy_nodes_go_on_after_an_earlier_fault(first, second):
     time.sleep(3)
     injector.inject(Fault(second, 0, 16, "leader", **FAULTS[second]))
     assert not world.findings.violations
+
+
+@pytest.mark.parametrize("every_s", [*map(in_sweep, (6, 9, 11, 14, 20)), 17])
+def test_a_writer_on_a_thin_link_outlasts_many_changes_of_the_leader(every_s):
+    world, rng, rows = new_world(shards=4), random.Random(1), 1500
+    for node in world.site.nodes:
+        link = world.link(world.writers_host, node.host)
+        link.delay_ns, link.bytes_per_s = nanoseconds(0.5), 4000
+    with world.writers_host:
+        writer = subprocess.Popen([BIN / "millrace", "write"], stdin=subprocess.PIPE,
+                                  env={"MILLRACE_NODE": world.site.connection_string(world.site.nodes[0], 30)})
+    lines = "".join(f'pump,id={at % 50} v=1i,padding="{padding(rng, 200)}" {at + 1}\n' for at in range(rows))
+    began = now()
+    with threads() as start:
+        start(writer.communicate, lines.encode())
+        time.sleep(8)
+        for _ in range(8):
+            leader = world.site.leader()
+            time.sleep(every_s - 3)
+            leader.run("node", "drain")
+            time.sleep(3)
+            leader.run("node", "undrain")
+    print(f"figure: stored after {now() - began:.0f} s")
+    assert writer.returncode == 0
