@@ -33,13 +33,13 @@ static uint64_t window_target_ms(const struct link_window *window)
 
 /* ---- Sending ------------------------------------------------------------------------------- */
 
-uint64_t link_window_room(const struct link_window *window)
+uint64_t link_window_space(const struct link_window *window)
 {
     uint64_t in_flight = window->bulk_end - min_u64(window->delivered, window->bulk_end);
-    uint64_t room = window->bytes - min_u64(in_flight, window->bytes);
+    uint64_t space = window->bytes - min_u64(in_flight, window->bytes);
 
     if (window->phase == LINK_WINDOW_OPEN)
-        return room >= LINK_WINDOW_PACKET_BYTES ? room : 0;
+        return space >= LINK_WINDOW_PACKET_BYTES ? space : 0;
     return window->phase == LINK_WINDOW_PROBING && in_flight == 0 ? WINDOW_PROBE_BYTES : 0;
 }
 
@@ -53,7 +53,7 @@ void link_window_sent(struct link_window *window, uint64_t bytes, uint64_t bulk_
 
 bool link_window_needs_news(const struct link_window *window, uint64_t bulk_bytes)
 {
-    return bulk_bytes > link_window_room(window) || window->phase == LINK_WINDOW_PROBING;
+    return bulk_bytes > link_window_space(window) || window->phase == LINK_WINDOW_PROBING;
 }
 
 uint64_t link_window_pause_ms(const struct link_window *window, uint64_t now_ms)
@@ -188,6 +188,6 @@ void link_window_observe(struct link_window *window, const struct link_tcp *tcp,
         begin_probe(window, tcp, now_ms);
     if (window->phase != LINK_WINDOW_OPEN && window->delivered >= window->bulk_end)
         continue_probe(window, tcp, now_ms);
-    if (link_window_room(window) == 0)
+    if (link_window_space(window) == 0)
         window->full_ms = now_ms;
 }

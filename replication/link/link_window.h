@@ -60,7 +60,7 @@ struct link_window {
 void link_window_init(struct link_window *window);
 
 /** The bytes of bulk data that may be sent now, as far as the last observation shows. */
-uint64_t link_window_room(const struct link_window *window);
+uint64_t link_window_space(const struct link_window *window);
 /** The kernel has been given `bytes`, of which `bulk_bytes` are bulk data and come last. */
 void link_window_sent(struct link_window *window, uint64_t bytes, uint64_t bulk_bytes);
 

@@ -76,11 +76,11 @@ static void observe(struct sender *sender)
 
 static void send_all(struct sender *sender)
 {
-    uint64_t room;
+    uint64_t space;
 
-    for (observe(sender); (room = link_window_room(&sender->window)) > 0; observe(sender)) {
-        link_window_sent(&sender->window, room, room);
-        transmit(sender, room);
+    for (observe(sender); (space = link_window_space(&sender->window)) > 0; observe(sender)) {
+        link_window_sent(&sender->window, space, space);
+        transmit(sender, space);
     }
     sender->due_ms = now_ms + link_window_pause_ms(&sender->window, now_ms);
 }
@@ -182,7 +182,7 @@ Test(link_window, a_window_that_is_not_used_is_forgotten)
     now_ms += LINK_WINDOW_VALID_MS;
     acknowledge();
     observe(&senders[0]);
-    cr_assert_leq(link_window_room(&senders[0].window), LINK_WINDOW_FIRST_BYTES);
+    cr_assert_leq(link_window_space(&senders[0].window), LINK_WINDOW_FIRST_BYTES);
 }
 
 Test(link_window, urgent_frames_alone_never_close_the_window)
@@ -191,7 +191,7 @@ Test(link_window, urgent_frames_alone_never_close_the_window)
 
     link_window_init(&window);
     link_window_sent(&window, 100 * LINK_WINDOW_FIRST_BYTES, 0);
-    cr_assert_eq(link_window_room(&window), LINK_WINDOW_FIRST_BYTES);
+    cr_assert_eq(link_window_space(&window), LINK_WINDOW_FIRST_BYTES);
 }
 
 Test(link_window, without_the_figures_of_the_kernel_nothing_waits)
@@ -200,10 +200,10 @@ Test(link_window, without_the_figures_of_the_kernel_nothing_waits)
 
     link_window_init(&window);
     for (int i = 0; i < 20; i++) {
-        uint64_t room = link_window_room(&window);
+        uint64_t space = link_window_space(&window);
 
-        cr_assert_geq(room, (uint64_t)LINK_WINDOW_FIRST_BYTES << i);
-        link_window_sent(&window, room, room);
+        cr_assert_geq(space, (uint64_t)LINK_WINDOW_FIRST_BYTES << i);
+        link_window_sent(&window, space, space);
         link_window_observe(&window, &(struct link_tcp){0}, i == 0 ? 1 : 2);
     }
 }
