@@ -65,7 +65,7 @@ static void tell_what_is_kept(const struct influxql_centers *centers,
     } else {
         finding.effect = INFLUXQL_LEAVES_OLDER;
         influxql_findings_add(centers->findings, &finding,
-                              "uplink \"%s\" forwards this delete to %s, but the center keeps the "
+                              "uplink \"%s\" forwards this delete to %s, but the center keeps any "
                               "rows before %s that this site no longer has%s%s",
                               name.text, to.text, quote_time(remedy->where.to_ns).text, joint,
                               advice);

@@ -103,7 +103,7 @@ static const char *trouble_of(const struct influxql_reader *uplink)
 
 const char *influxql_findings_target(const struct influxql_reader *uplink)
 {
-    return uplink->target[0] != '\0' ? uplink->target : "its target";
+    return uplink->target[0] != '\0' ? uplink->target : "its center";
 }
 
 /* Pruning and local deletes are meant to leave the center alone, and a rollup's windows cannot be

@@ -224,7 +224,7 @@ def test_the_printed_command_removes_what_has_expired_at_the_site_and_nothing_el
                   (*delete, f"machine={odd},site=aft"), (*delete, "machine=m2", "--if", "v>0.5"),
                   (*delete, "machine!=m1")):
         done = site.run(*words)
-        assert done.returncode == 0 and done.stderr.count("but the center keeps the rows before") == 1, done.stderr
+        assert done.returncode == 0 and done.stderr.count("but the center keeps any rows before") == 1, done.stderr
         before = len(center.rows_of(site.name))
         finish(center, done.stderr)
         assert len(center.rows_of(site.name)) == before - 2

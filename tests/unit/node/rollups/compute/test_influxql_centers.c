@@ -42,12 +42,12 @@ Test(influxql_centers, the_center_keeps_what_any_shard_has_lost_and_the_command_
 {
     centers_add_uplink(rig, "raw", true, &fleet);
     cr_assert_str_eq(run("DROP MEASUREMENT u"),
-                     "uplink \"hq\" forwards this delete to its target; the center keeps only rows "
+                     "uplink \"hq\" forwards this delete to its center; the center keeps only rows "
                      "that this site lacks or has with other values\n");
     query_rig_cut(rig, 0, "raw", 60 * NS_PER_S, false);
     query_rig_cut(rig, 1, "raw", 120 * NS_PER_S, false);
     cr_assert_str_eq(run("DROP SERIES WHERE id = '1'"),
-                     "uplink \"hq\" forwards this delete to its target, but the center keeps the "
+                     "uplink \"hq\" forwards this delete to its center, but the center keeps any "
                      "rows before 1970-01-01T00:02:00Z that this site no longer has\n" FINISH DELETE
                      "/.*/ WHERE site::tag = '7' AND id::tag = '1' AND "
                      "time < '1970-01-01T00:02:00Z'\"\n");
