@@ -68,12 +68,12 @@
           vars:
             millrace_backup_source: >-
               {{ millrace_backup_to }}/{{ millrace_site_group }}/{{ convert_name ~ ('' if millrace_mates[1:] else '.tar.gz') }}
-          when: begins and millrace_is_first
+          when: begins
 
         - name: Found the managed site
           ansible.builtin.import_role: {name: backup, tasks_from: found, rolespec_validate: false}
           vars:
-            founds: "{{ begins and millrace_is_first or convert_resumes }}"
+            is_prepared: "{{ begins and millrace_is_first or convert_resumes }}"
             is_old: "{{ convert_is_old }}"
 
 - name: The other hosts join it

@@ -8,7 +8,8 @@
 #
 # With -e millrace_restore_split=N, the site gets N shards, a multiple of those that it had.
 #
-# A managed site also takes millrace_restore_from=scheduled, and sets the old data aside.
+# A managed site also takes millrace_restore_from=scheduled or hosts:PATH, which the hosts read themselves. Each restores
+# only its own shards, and sets its old data aside.
 #
 # Any other site needs a new name first, as millrace_site in the inventory, so that nodes of the old site can never mix
 # with it. Its old data is erased, but only after every host has started an isolated node with its restored copy.
@@ -45,7 +46,7 @@
     millrace_preflight_may_be_empty: true
     millrace_preflight_restores: true
   tasks:
-    - name: Restore it on its first host
+    - name: Restore its shards, and found it
       ansible.builtin.import_tasks: tasks/restore.yml
 
 - name: The other hosts join it

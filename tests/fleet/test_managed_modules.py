@@ -186,7 +186,7 @@ def test_an_interrupted_restore_is_completed_and_erases_nothing(backup, tmp_path
         return {path.relative_to(folder): path.stat().st_size for path in folder.rglob("*") if path.is_file()}
 
     def complete(job):
-        job.set_aside(founds=True)
+        job.set_aside(prepared=True)
         return job.place(getpass.getuser())
 
     first = restore.ManagedRestore(tmp_path / "first/data", tmp_path / "first/work")
@@ -195,7 +195,7 @@ def test_an_interrupted_restore_is_completed_and_erases_nothing(backup, tmp_path
         (first.data / name).write_text("old")
     first.begin(0, 0, 0)
     shutil.copytree(backup, first.parts()[0], dirs_exist_ok=True)
-    first.prepare_managed(1, "old", "")
+    first.prepare_managed(1, "old-b", "")
     expected = files(first.ready) | {pathlib.Path(".restoring"): len("founding")} | {
         "former-1" / path: size for path, size in files(first.data).items()}
     monkeypatch.setattr(restore, "MEMBERSHIP_FILES", ())
@@ -225,7 +225,7 @@ def test_a_restore_checks_the_key_and_learns_later_revocations_from_the_running_
     def prepare(key_of):
         job.begin(0, 0, 0)
         shutil.copytree(tmp_path / "backup", job.parts()[0], dirs_exist_ok=True)
-        job.prepare_managed(1, "plant-7", (key_of.node.dir / "keys/site.key").read_text(), split=6)
+        job.prepare_managed(1, "plant-7b", (key_of.node.dir / "keys/site.key").read_text(), split=6)
 
     with pytest.raises(restore.Refusal, match="is not that of the restored site"):
         prepare(site.center)

@@ -205,6 +205,7 @@ def test_each_node_gets_only_the_parts_that_it_needs():
     assert needs(parts, 7) == {"7": "abc"}
     assert needs(parts, 10, 9) == {"9": "ac", "10": "bc"}
     assert needs(parts, 1, 2, 3, 4, 5) == {"1": "ac", "2": "b", "3": "a", "4": "c", "5": "c"}
+    assert needs([*parts, {**parts[0], "path": "d", "shards": [1]}], 1, 2) == {"1": "abcd", "2": "bcd"}
     with pytest.raises(tarfile.TarError, match="shard 3 is missing"):
         needs(parts[:2], 1)
 

@@ -163,7 +163,7 @@ class TestFleet:
         ledger.expect_kept(LARGE, CENTER)
         sent = set(ledger.acknowledged[LARGE])
         admin(fleet, "s12n1", "db drop plant --yes")
-        restore = {"millrace_restore_from": "scheduled"}
+        restore = {"millrace_restore_from": "scheduled", "millrace_restore_via_controller": True}
         assert "has data. To set it aside" in fleet.play("restore", only(LARGE), fails=True, **restore)
         with ledger.load(SMALL):
             output = fleet.play("restore", only(LARGE), "-vvv", millrace_restore_erase=True, **restore)

@@ -161,7 +161,9 @@ ARMHF_UNIT = [ctest(f"armhf-unit-{number}", build("armhf", "unit_tests"), f"-L u
 FLEET = [fleet(f"fleet-{name}", f"-k '{files}'", PACKAGES) for name, files in (
     ("playbooks", "test_playbooks.py"), ("growth", "test_growth.py"), ("uplinks", "uplinks.py"),
     ("years", "TestFleet"), ("upgraded-sites", "TestUpgradedSites"), ("ways-back", "test_ways_back.py"),
-    ("others", "not (test_playbooks.py or test_growth.py or uplinks.py or test_years.py or test_ways_back.py)"))]
+    ("restores", "test_restored_hosts.py"),
+    ("others", "not (test_playbooks.py or test_growth.py or uplinks.py or test_years.py or test_ways_back.py "
+               "or test_restored_hosts.py)"))]
 FOR_CLIENTS = "test agents arrow browser clients devices guest prometheus python spark targets webhooks"
 BROWSER_FILES = [f"tests/clients/test_{name}.py" for name in (
     "wall_display", "dashboards", "web_ui", "web_alarms", "web_alarm_cases", "web_charts", "web_drawing",

@@ -4,8 +4,10 @@
 
 - name: A backup is named
   ansible.builtin.assert:
-    that: source == 'scheduled' or source is abs and source is exists
-    fail_msg: Name a backup with -e millrace_restore_from=PATH or -e millrace_restore_from=scheduled.
+    that: source == 'scheduled' or source is match('hosts:/') or source is abs and source is exists
+    fail_msg: >-
+      Name a backup with -e millrace_restore_from=scheduled, with hosts:PATH for one that the hosts can read, or with
+      PATH for one on the controller.
     quiet: true
   vars:
     source: "{{ millrace_restore_from | default('') }}"
@@ -63,10 +65,13 @@
 
     - name: Prepare the new data
       ansible.builtin.import_role: {name: backup, tasks_from: prepare, rolespec_validate: false}
-      when: millrace_is_first
 
     - name: The new data is ready
       ansible.builtin.import_role: {name: common, tasks_from: together, rolespec_validate: false}
+
+    - name: Let the hosts reach each other
+      ansible.builtin.include_role: {name: firewall}
+      when: millrace_backup_restorers | length > 1
 
     - name: Stop the old site
       ansible.builtin.import_role: {name: backup, tasks_from: stop, rolespec_validate: false}
@@ -74,5 +79,5 @@
     - name: Found the new one
       ansible.builtin.import_role: {name: backup, tasks_from: found, rolespec_validate: false}
       vars:
-        founds: "{{ millrace_is_first }}"
+        is_prepared: "{{ inventory_hostname in millrace_backup_restorers }}"
         is_old: true

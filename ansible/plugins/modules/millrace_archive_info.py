@@ -25,10 +25,6 @@ options:
     type: list
     elements: int
     required: true
-  all_parts:
-    description: Each node gets all parts, since they overlap and any may have the latest rows of a shard.
-    type: bool
-    default: false
 """
 
 EXAMPLES = """
@@ -81,31 +77,32 @@ def numbers(fixed_settings: str, name: str) -> list[int]:
 
 def parts_by_node(parts: list[Part], node_ids: list[int]) -> dict[str, list[Part]]:
     """`millrace restore` deals the shards out in the order of the ids. The lowest id also gets the meta group, from the
-    last part. A node that gets no shard needs any one part."""
+    last part. A node that gets no shard needs any one part. The parts of a conversion overlap, and any of them may have
+    the latest state of a group."""
     needs: dict[int, set[int]] = {number: set() for number in sorted(node_ids)}
     needs[min(node_ids)].add(len(parts) - 1)
     for shard in range(sum(numbers(parts[0]["charter"], "shards")) if parts[0]["has_map"] else 0):
         sources = [at for at, part in enumerate(parts) if shard in part["shards"]]
         if not sources:
             raise tarfile.ReadError(f"shard {shard} is missing. For a backup in parts, name the folder")
-        needs[list(needs)[shard % len(needs)]].add(sources[-1])
+        needs[list(needs)[shard % len(needs)]].update(sources)
+        needs[min(node_ids)].update(range(len(parts)) if sources[1:] else [])
     return {str(number): [parts[at] for at in sorted(needed or {len(parts) - 1})] for number, needed in needs.items()}
 
 
-def inspect(path: str, node_ids: list[int], all_parts: bool = False) -> dict[str, Any]:
+def inspect(path: str, node_ids: list[int]) -> dict[str, Any]:
     paths = sorted(glob.glob(f"{glob.escape(path)}/part-*.tar.gz")) if os.path.isdir(path) else [path]
     if not paths:
         raise tarfile.ReadError("it has no files part-NN.tar.gz")
     parts = list(map(read_part, paths))
     needed = parts_by_node(parts, node_ids)
     return {"node_ids": numbers(parts[0]["charter"], "nodes"), "has_map": parts[0]["has_map"],
-            "parts_by_node": dict.fromkeys(needed, parts) if all_parts else needed}
+            "parts_by_node": needed if node_ids[1:] else dict.fromkeys(needed, parts)}
 
 
 def main() -> None:
     module = AnsibleModule({"path": {"type": "path", "required": True},
-                            "node_ids": {"type": "list", "elements": "int", "required": True},
-                            "all_parts": {"type": "bool", "default": False}},
+                            "node_ids": {"type": "list", "elements": "int", "required": True}},
                            supports_check_mode=True)
     try:
         module.exit_json(changed=False, **inspect(**module.params))

@@ -7,13 +7,15 @@
 
 The step erase needs ready/. BACKUP_DIR is never erased, even if it is inside the data directory.
 
-A managed site is restored on one host, and nothing is erased: the old files of each host move to former-N in its data
-directory. From the first move until the site is founded again, the file .restoring there says how far the host has got.
+In a managed site nothing is erased: the old files of each host move to former-N in its data directory. From the first
+move until the host is a member again, the file .restoring there says how far it has got. A backup that the host can
+read itself is not copied into backup/.
 """
 import itertools
 import json
 import os
 import pathlib
+import pwd
 import re
 import shutil
 import subprocess
@@ -37,7 +39,8 @@ options:
       builds the new data directory, and starts a node with it in a network namespace of its own. C(cancel) removes the
       work of both. C(erase) removes the old data, and C(install) moves the new data into its place. C(discard)
       removes the old data of a node that gets no new data. A managed site has C(prepare) without the trial node,
-      C(set_aside) and C(place) instead of C(erase) and C(install), and C(finish) after C(millrace init).
+      C(set_aside) and C(place) instead of C(erase) and C(install), and C(finish) after C(millrace init) or
+      C(millrace join).
     type: str
     required: true
     choices: [begin, prepare, cancel, erase, install, discard, set_aside, place, finish]
@@ -45,12 +48,17 @@ options:
     description: Whether the restored site is a managed one.
     type: bool
     default: false
-  founds:
-    description: For C(set_aside), whether this host has prepared the new data.
+  prepared:
+    description: For C(set_aside), whether this host has prepared new data.
     type: bool
     default: false
   site_key:
-    description: For C(prepare) of a managed site, the text of its site.key.
+    description: For C(prepare) on the first host of a managed site, the text of its site.key.
+    type: str
+    default: ""
+  source:
+    description: >-
+      For C(begin) and C(prepare) of a managed site, a backup or a folder of parts on the host, in place of archives.
     type: str
     default: ""
   backup_dir:
@@ -60,9 +68,11 @@ options:
   archive_bytes:
     description: For C(begin), the size of the largest archive.
     type: int
+    default: 0
   data_bytes:
     description: For C(begin), the size of the files in the archives.
     type: int
+    default: 0
   parts:
     description: For C(begin), the number of archives.
     type: int
@@ -71,10 +81,10 @@ options:
     description: For C(begin), the space that must remain free.
     type: int
   settings:
-    description: For C(prepare), the configuration of the new node.
+    description: For C(prepare), and C(begin) with C(source), the configuration of the new node.
     type: dict
   node_ids:
-    description: For C(prepare) with a backup that has a site map, the data nodes of the new site.
+    description: Likewise, if the backup has a site map, the nodes among which its shards are divided.
     type: list
     elements: int
   split:
@@ -115,11 +125,11 @@ class Refusal(Exception):
     """Its text tells the operator what is wrong."""
 
 
-def run(*command: str | pathlib.Path) -> str:
-    done = subprocess.run(command, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, check=False)
+def run(*command: str | pathlib.Path, **options: Any) -> str:
+    done = subprocess.run(command, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, check=False, **options)
     if done.returncode:
         raise Refusal(f"'{command[0]} {command[1]}' failed: {done.stdout[-2000:].strip()}")
-    return done.stdout
+    return str(done.stdout)
 
 
 def split_options(split: int) -> list[str]:
@@ -199,11 +209,11 @@ class Restore:
     def bytes_freed(self) -> int:
         return sum(map(bytes_freed_by, self.old_data()))
 
-    def check_space(self, archive_bytes: int, data_bytes: int, reserve_mib: int) -> None:
+    def check_space(self, archive_bytes: int, data_bytes: int, reserve_mib: int, copies: int) -> None:
         work, data = nearest_existing(self.backup_dir), nearest_existing(self.data)
         # Ansible uploads the archive into the home folder of the user who logs in, and removes it after unpacking.
         home = nearest_existing(pathlib.Path(os.path.expanduser("~" + os.environ.get("SUDO_USER", ""))))
-        needs = [(work, 2 * data_bytes, "Free some space, or set millrace_backup_dir to another disk.")]
+        needs = [(work, copies * data_bytes, "Free some space, or set millrace_backup_dir to another disk.")]
         if home.stat().st_dev != work.stat().st_dev:
             needs.append((home, archive_bytes - reserve_mib * MIB, "Free some space."))
         if data.stat().st_dev != work.stat().st_dev:
@@ -214,9 +224,10 @@ class Restore:
                 raise Refusal(f"The restore needs {needed} MiB free in {folder}, which has {free} MiB. {advice}")
 
     def begin(self, archive_bytes: int, data_bytes: int, reserve_mib: int, parts: int = 1) -> None:
+        """Without parts to unpack, the restored data is the only copy."""
         self.check_erasable()
         self.cancel()
-        self.check_space(archive_bytes, data_bytes, reserve_mib)
+        self.check_space(archive_bytes, data_bytes, reserve_mib, copies=2 if parts else 1)
         self.work.mkdir(mode=0o700, parents=True)
         for number in range(parts):
             (self.backup / f"{number:02}").mkdir(parents=True)
@@ -283,12 +294,38 @@ def site_id_of(data: pathlib.Path) -> list[str]:
     return re.findall(r" site_id=(\w+)", charter.read_text(errors="replace")) if charter.is_file() else []
 
 
-class ManagedRestore(Restore):
-    """The phases in .restoring are: moving (the old files), copying, placing, founding."""
+def size_of(folder: pathlib.Path) -> int:
+    return sum(path.lstat().st_size for path in folder.glob("*"))
 
-    def __init__(self, data: pathlib.Path, backup_dir: pathlib.Path) -> None:
+
+def share_bytes(parts: list[pathlib.Path], node_id: int, node_ids: list[int]) -> int:
+    """At most how much a node restores. `millrace restore` deals the shards out in the order of the IDs."""
+    sizes: dict[int, int] = {}
+    for folder in (folder for part in parts for folder in part.glob("shard-*") if folder.name[6:].isdigit()):
+        shard = int(folder.name[6:])
+        if sorted(node_ids)[shard % len(node_ids)] == node_id:
+            sizes[shard] = max(sizes.get(shard, 0), size_of(folder))
+    return sum(sizes.values()) + sum(size_of(part / "log") for part in parts)
+
+
+class ManagedRestore(Restore):
+    """The phases in .restoring are: moving (the old files), copying, placing, founding (or joining)."""
+
+    def __init__(self, data: pathlib.Path, backup_dir: pathlib.Path, source: str = "") -> None:
         super().__init__(data, backup_dir)
         self.note, self.cluster = self.data / ".restoring", self.work / "cluster"
+        self.source = pathlib.Path(source) if source else None
+
+    def parts(self) -> list[pathlib.Path]:
+        if self.source is None:
+            return super().parts()
+        found = [self.source] if (self.source / "log").is_dir() else sorted(
+            log.parent for log in self.source.glob("*/log") if not log.parent.name.endswith("partial"))
+        if not found:
+            raise Refusal(f"{self.source} is neither a backup nor a folder of parts.")
+        if any(part.resolve().is_relative_to(old) for part in found for old in [*self.old_data(), self.work]):
+            raise Refusal(f"{self.source} is among the files that a restore moves. Move it out of {self.data}.")
+        return found
 
     def old_data(self) -> list[pathlib.Path]:
         return [path for path in super().old_data() if not path.name.startswith((".", "former"))]
@@ -313,17 +350,52 @@ class ManagedRestore(Restore):
         new.replace(self.note)
         run("sync", self.data)
 
-    def prepare_managed(self, node_id: int, name: str, site_key: str, split: int = 0) -> None:
-        """The new cluster.id has the time, since it must differ from that of any backup."""
-        cluster = f"{name[:48]}-{time.strftime('%Y%m%d%H%M%S', time.gmtime())}"
-        for part in self.parts():
+    def reader(self, owner: str) -> dict[str, Any]:
+        """How to run the restore. Root must not follow the links that the node's user may have put into its backups."""
+        users = {part.stat().st_uid for part in self.parts()} - {0}
+        if self.source is None or not users or users != {(user := pwd.getpwnam(owner)).pw_uid}:
+            return {}
+        self.work.chmod(0o755)
+        self.trial.mkdir(mode=0o700)
+        os.chown(self.trial, user.pw_uid, user.pw_gid)
+        return {"user": user.pw_uid, "group": user.pw_gid, "extra_groups": []}
+
+    def later_states(self) -> list[pathlib.Path]:
+        """Where the host may have later revocations. An interrupted restore has moved them to former-N."""
+        return [folder for folder in (self.data, *sorted(self.data.glob("former-*")))
+                if site_id_of(folder) == site_id_of(self.parts()[0]) != [] and (folder / "keys").exists()]
+
+    def restore_share(self, options: list[str], states: list[pathlib.Path], owner: str) -> str:
+        """A site keeps its ID in a restore, so only the command can tell which states are of the backup's site."""
+        reader = self.reader(owner)
+        for state in states if reader else []:  # Its files are the node's, but root has made the folder.
+            os.lchown(state, reader["user"], reader["group"])
+        while True:
+            try:
+                return run("millrace", "restore", *options, *(f"--revocations-from={state}" for state in states),
+                           *self.parts(), self.trial.name, cwd=self.work, **reader)
+            except Refusal as refusal:
+                own = [state for state in states if f"{state} is not of the same site" not in str(refusal)]
+                if own == states:
+                    raise
+                states = own
+
+    def prepare_managed(self, node_id: int, cluster: str, site_key: str, split: int = 0,
+                        node_ids: list[int] | None = None, owner: str = "millrace") -> None:
+        """A backup on the host is not verified as a whole, since every host would read all of it. The command verifies
+        what it has restored."""
+        node_ids = node_ids or [node_id]
+        is_first = node_id == min(node_ids)
+        for part in self.parts() if self.source is None else []:
             run("millrace", "fsck", part)
-        knows_later = site_id_of(self.data) == site_id_of(self.parts()[0]) != [] and (self.data / "keys").exists()
-        said = run("millrace", "restore", "--id", str(node_id), "--cluster", cluster, "--nodes", str(node_id),
-                   *[f"--revocations-from={self.data}"] * knows_later, *split_options(split), *self.parts(), self.trial)
-        self.warnings.append(" ".join(said.split()))
-        shutil.rmtree(self.backup)
-        if site_key:
+        said = self.restore_share(["--id", str(node_id), "--cluster", cluster, "--nodes", ",".join(map(str, node_ids)),
+                                   "--own-shards", *split_options(split)], self.later_states() * is_first, owner)
+        self.work.chmod(0o700)
+        run("chown", "-R", f"{os.geteuid()}:{os.getegid()}", self.trial)
+        if is_first:
+            self.warnings.append(" ".join(re.sub(r"millrace restore: next, .*", "", said).split()))
+        shutil.rmtree(self.backup, ignore_errors=True)
+        if site_key and is_first:
             self.check_key(cluster, site_key)
         self.cluster.write_text(cluster)
         self.trial.rename(self.ready)
@@ -341,9 +413,9 @@ class ManagedRestore(Restore):
                 "--config", config, "--no-start")
         shutil.rmtree(self.trial / "keys")
 
-    def set_aside(self, founds: bool) -> None:
+    def set_aside(self, prepared: bool) -> None:
         """The node must be stopped."""
-        if founds:
+        if prepared:
             self.check_ready()
             if self.phase() not in ("", "moving"):
                 return
@@ -363,7 +435,7 @@ class ManagedRestore(Restore):
             partial.rename(former)
             run("sync", "--file-system", self.data)
             self.warnings.append(f"The earlier files of the node are in {former}. Delete them when you are sure.")
-        if founds:
+        if prepared:
             self.enter("copying")
 
     def place(self, owner: str) -> str:
@@ -396,25 +468,27 @@ def main() -> None:
         {"step": {"type": "str", "required": True,
                   "choices": ["begin", "prepare", "cancel", "erase", "install", "discard", "set_aside", "place",
                               "finish"]},
-         "managed": {"type": "bool", "default": False}, "founds": {"type": "bool", "default": False},
-         "site_key": {"type": "str", "default": "", "no_log": True},
+         "managed": {"type": "bool", "default": False}, "prepared": {"type": "bool", "default": False},
+         "site_key": {"type": "str", "default": "", "no_log": True}, "source": {"type": "str", "default": ""},
          "parts": {"type": "int", "default": 1}, "node_ids": {"type": "list", "elements": "int"},
          "split": {"type": "int", "default": 0},
-         "backup_dir": {"type": "path", "required": True}, "archive_bytes": {"type": "int"},
-         "data_bytes": {"type": "int"}, "reserve_mib": {"type": "int"}, "settings": {"type": "dict"}},
-        required_if=[("step", "begin", ["archive_bytes", "data_bytes", "reserve_mib"]),
-                     ("step", "prepare", ["settings"])])
+         "backup_dir": {"type": "path", "required": True}, "archive_bytes": {"type": "int", "default": 0},
+         "data_bytes": {"type": "int", "default": 0}, "reserve_mib": {"type": "int"}, "settings": {"type": "dict"}},
+        required_if=[("step", "begin", ["reserve_mib"]), ("step", "prepare", ["settings"])])
     given = module.params
-    managed, cluster = ManagedRestore(DATA, pathlib.Path(given["backup_dir"])), ""
+    managed, cluster = ManagedRestore(DATA, pathlib.Path(given["backup_dir"]), given["source"]), ""
     restore = managed if given["managed"] else Restore(DATA, managed.backup_dir)
     try:
         match given["step"]:
+            case "begin" if given["source"]:
+                size = share_bytes(managed.parts(), int(given["settings"]["node"]["id"]), given["node_ids"])
+                managed.begin(0, size, given["reserve_mib"], parts=0)
             case "begin":
                 restore.begin(given["archive_bytes"], given["data_bytes"], given["reserve_mib"], given["parts"])
             case "prepare" if given["managed"]:
                 settings = given["settings"]
-                managed.prepare_managed(settings["node"]["id"], settings["cluster"]["id"], given["site_key"],
-                                        given["split"])
+                managed.prepare_managed(int(settings["node"]["id"]), settings["cluster"]["id"], given["site_key"],
+                                        given["split"], given["node_ids"])
             case "prepare":
                 restore.prepare(given["settings"], given["node_ids"], given["split"])
             case "cancel":
@@ -426,7 +500,7 @@ def main() -> None:
             case "install":
                 restore.install("millrace")
             case "set_aside":
-                managed.set_aside(given["founds"])
+                managed.set_aside(given["prepared"])
             case "place":
                 cluster = managed.place("millrace")
             case "finish":
@@ -435,7 +509,7 @@ def main() -> None:
         module.fail_json(msg=str(error))
     for warning in managed.warnings if restore is managed else managed.warnings + restore.warnings:
         module.warn(warning)
-    module.exit_json(changed=True, unpack_to=list(map(str, restore.parts())), cluster=cluster)
+    module.exit_json(changed=True, unpack_to=list(map(str, sorted(restore.backup.glob("*")))), cluster=cluster)
 
 
 if __name__ == "__main__":

@@ -167,9 +167,9 @@ def write_noise(site, size, first_second):
 @pytest.mark.extra
 @pytest.mark.parametrize("replicas", [1, 3])
 def test_a_center_that_is_larger_than_a_disk_gets_twice_the_shards(make_disk, tmp_path, replicas):
-    """The steps of the manual. With one replica the rows fill two disks, and with three they fill three."""
+    """The steps of the manual. All replicas together fill two disks."""
     disk = repetitions("DISK_MIB", 512) * MIB
-    size, nodes = disk * 2 if replicas == 1 else disk * 102 // 100, "1,2,3,4,5"
+    size, nodes = disk * 2 // replicas, "1,2,3,4,5"
     backup, key, now = tmp_path / "share/monday", tmp_path / "site.key", int(time.time()) - 86400
     backup.parent.mkdir()
 

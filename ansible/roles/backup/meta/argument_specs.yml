@@ -48,7 +48,11 @@ argument_specs:
         required: true
         description: >-
           The archive on the controller, or the folder of a backup in parts. For a managed site also the directory of a
-          backup on the controller, or C(scheduled) for the newest scheduled backup on its hosts.
+          backup on the controller, C(scheduled) for the newest scheduled backup on its hosts, or C(hosts:PATH) for a
+          backup or a folder of parts that the hosts can read.
+      millrace_restore_via_controller:
+        type: bool
+        description: Let the newest scheduled backup travel through the controller, if the first host cannot read it.
       millrace_restore_split:
         type: int
         description: >-
