@@ -88,7 +88,7 @@
 # One archive has come from one host, and goes to one.
 - name: Choose the hosts that restore shards
   ansible.builtin.set_fact:
-    millrace_backup_restorers: "{{ data_hosts[:[count | int, 1] | max] }}"
+    millrace_backup_restorers: "{{ data_hosts[: [count | int, 1] | max] }}"
   vars:
     data_hosts: "{{ millrace_nodes | rejectattr('absent') | rejectattr('arbiter') | map(attribute='name') | list }}"
     count: >-
