@@ -1,13 +1,14 @@
 """A managed site is restored onto several machines (docs/operate/backup.md), each with only its own shards."""
 import base64
 import json
+import os
 import random
 import shutil
 import time
 
 import pytest
 
-from harness import SEED, millrace, must, repetitions, wait_success, wait_until
+from harness import BIN, SEED, millrace, must, wait_success, wait_until
 from harness.disks import MIB, SMALL_LOG
 from harness.machines import Machines, token_in
 from harness.managed import ManagedSite
@@ -168,7 +169,9 @@ def write_noise(site, size, first_second):
 @pytest.mark.parametrize("replicas", [1, 3])
 def test_a_center_that_is_larger_than_a_disk_gets_twice_the_shards(make_disk, tmp_path, replicas):
     """The steps of the manual. All replicas together fill two disks."""
-    disk = repetitions("DISK_MIB", 512) * MIB
+    if b"__asan_init" in (BIN / "millrace").read_bytes():
+        pytest.skip("it takes too long with AddressSanitizer, so the sweep search runs it")
+    disk = int(os.environ.get("DISK_MIB", 512)) * MIB
     size, nodes = disk * 2 // replicas, "1,2,3,4,5"
     backup, key, now = tmp_path / "share/monday", tmp_path / "site.key", int(time.time()) - 86400
     backup.parent.mkdir()
