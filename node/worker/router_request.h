@@ -76,9 +76,10 @@ struct route {
 struct write_request {
     struct route route;
     uint32_t shard;
-    struct buf *entry; /* Counted. The log entry, with the block in it. */
-    bool local_only;   /* Answer ERR_NOT_LEADER instead of asking the node that leads. */
-    bool limited;      /* Rows are only for databases to which `key` has a right. */
+    struct buf *entry;    /* Counted. The log entry, with the block in it. */
+    uint64_t deadline_ms; /* When its sender gives up (worker_now_ms()); 0: that is not known. */
+    bool local_only;      /* Answer ERR_NOT_LEADER instead of asking the node that leads. */
+    bool limited;         /* Rows are only for databases to which `key` has a right. */
     struct access_key key;
     struct allowance *allowance; /* Charged by the shard, or when forwarded; NULL: none. */
     uint32_t new_from;           /* Set when it is forwarded: series ids from here on are new. */

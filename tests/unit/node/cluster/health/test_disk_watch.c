@@ -38,6 +38,12 @@ enum err links_frame(struct links *links, uint64_t to, uint16_t type, uint64_t r
     return ERR_UNAVAILABLE;
 }
 
+bool links_is_full(const struct links *links, uint64_t to)
+{
+    (void)links, (void)to;
+    return false;
+}
+
 bool log_writer_is_short(const struct log_writer *writer)
 {
     (void)writer;

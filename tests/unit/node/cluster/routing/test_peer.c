@@ -43,6 +43,12 @@ enum err links_answer(struct links *links, uint64_t to, uint16_t type, uint64_t 
     return carries ? keep(type, request, payload) : ERR_OK;
 }
 
+uint64_t links_transit_ms(const struct links *links, uint64_t to, uint64_t bytes)
+{
+    (void)links, (void)to, (void)bytes;
+    return 0;
+}
+
 enum err links_frame(struct links *links, uint64_t to, uint16_t type, uint64_t request,
                      struct buf *payload, bool urgent)
 {

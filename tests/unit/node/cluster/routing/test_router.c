@@ -14,6 +14,13 @@ static uint64_t numbers[REQUESTS_MAX]; /* Of the frames that were sent. */
 static uint64_t frame_to;
 static uint16_t frame_type;
 static unsigned frame_count;
+static uint64_t backlog_ms;
+
+uint64_t links_transit_ms(const struct links *links, uint64_t to, uint64_t bytes)
+{
+    (void)links, (void)to, (void)bytes;
+    return backlog_ms;
+}
 
 enum err links_frame(struct links *links, uint64_t to, uint16_t type, uint64_t request,
                      struct buf *payload, bool urgent)
@@ -206,6 +213,20 @@ Test(router, a_write_is_checked_before_it_is_forwarded_and_charged_when_it_is_st
     cr_assert_eq(charged_count, 0);
     answer_write(THERE, numbers[0]);
     cr_assert_eq(charged_count, 1);
+    close_router();
+}
+
+Test(router, no_write_joins_a_long_backlog_of_the_link_to_its_leader)
+{
+    open_router();
+    backlog_ms = TIME_LIMIT_REQUEST_MS - 1000;
+    ask_write(0);
+    cr_assert(last.code == ERR_BUSY && last.reason == REASON_OVERLOAD && frame_count == 0);
+    cr_assert_eq(last.retry_ms, backlog_ms / 2);
+    backlog_ms = TIME_LIMIT_QUEUE_MS;
+    ask_write(0);
+    cr_assert_eq(frame_count, 1);
+    answer_write(THERE, numbers[0]);
     close_router();
 }
 

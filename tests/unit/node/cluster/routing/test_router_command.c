@@ -20,6 +20,12 @@ static struct sent {
 } frames[FRAMES_MAX];
 static unsigned frame_count;
 
+uint64_t links_transit_ms(const struct links *links, uint64_t to, uint64_t bytes)
+{
+    (void)links, (void)to, (void)bytes;
+    return 0;
+}
+
 enum err links_frame(struct links *links, uint64_t to, uint16_t type, uint64_t request,
                      struct buf *payload, bool urgent)
 {
