@@ -43,6 +43,12 @@ enum err links_answer(struct links *links, uint64_t to, uint16_t type, uint64_t 
     return carries ? keep(type, request, payload) : ERR_OK;
 }
 
+bool links_is_full(const struct links *links, uint64_t to)
+{
+    (void)links, (void)to;
+    return false;
+}
+
 uint64_t links_transit_ms(const struct links *links, uint64_t to, uint64_t bytes)
 {
     (void)links, (void)to, (void)bytes;

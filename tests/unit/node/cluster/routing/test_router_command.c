@@ -20,6 +20,12 @@ static struct sent {
 } frames[FRAMES_MAX];
 static unsigned frame_count;
 
+bool links_is_full(const struct links *links, uint64_t to)
+{
+    (void)links, (void)to;
+    return false;
+}
+
 uint64_t links_transit_ms(const struct links *links, uint64_t to, uint64_t bytes)
 {
     (void)links, (void)to, (void)bytes;
