@@ -253,10 +253,12 @@ static enum err choose_share(struct restore *restore)
     warn_of_old_arbiter(restore, &newest->map);
     site_recovery_found(&newest->map, nodes->list, nodes->count, restore->arbiter,
                         &restore->recovery);
-    restore->recovery.groups[0].end = newest->ends[0];
     for (uint32_t g = 0; g < newest->group_count && err == ERR_OK; g++) {
+        const struct cli_part *best = best_part(restore, g);
         const char *elsewhere;
 
+        if (best != NULL)
+            restore->recovery.groups[g].end = best->ends[g];
         if (site_recovery_keeper(&restore->recovery, g) == restore->node)
             err = find_group(restore, g, &restore->copy.from[g]);
         else if (!restore->own_shards)

@@ -61,6 +61,20 @@ static uint64_t digest_with(uint64_t digest, uint64_t word)
     return key_hash(words, sizeof words);
 }
 
+static uint64_t digest_of_backups(const struct site_recovery *command)
+{
+    uint64_t digest = 0;
+
+    for (uint32_t g = 0; g < command->map.group_count; g++) {
+        struct site_log_end end = command->groups[g].end;
+
+        if (end.index == 0)
+            return 0;
+        digest = digest_with(digest_with(digest, end.term), end.index);
+    }
+    return digest | 1;
+}
+
 struct site_recovery_share site_recovery_share_of(const struct site_recovery *command,
                                                   uint64_t cluster, uint64_t node)
 {
@@ -71,7 +85,8 @@ struct site_recovery_share site_recovery_share_of(const struct site_recovery *co
         digest = digest_with(digest, map->nodes[at].id << 1 | map->nodes[at].arbiter);
     for (uint32_t g = 0; g < map->group_count; g++)
         digest = digest_with(digest, site_recovery_keeper(command, g));
-    return (struct site_recovery_share){node, digest, command->groups[META].end};
+    return (struct site_recovery_share){node, digest, digest_of_backups(command),
+                                        command->groups[META].end};
 }
 
 /* ---- Edits --------------------------------------------------------------------------------- */

@@ -43,7 +43,7 @@ struct site_recovery {
     uint32_t stale; /* The nodes that give up every replica of which they are not the keeper. */
     struct site_recovery_group {
         bool anew;
-        /* The keeper's last entry when it was chosen. A restore sets it only for the meta group. */
+        /* The keeper's last entry when it was chosen. After a restore, that of the backups. */
         struct site_log_end end;
     } groups[SITE_GROUPS_MAX];
 };
@@ -71,6 +71,7 @@ struct site_recovery_share {
     uint64_t node; /* 0: it has no such directory. */
     /* It is equal on all machines that were restored from the same site with the same options. */
     uint64_t digest;
+    uint64_t backups; /* A hash of where their groups end; 0: they lacked some shards. */
     struct site_log_end metadata; /* The newest that its backups had. */
 };
 /** Describe the directory of `node` after a restore. `cluster` is the hash of the new name. */

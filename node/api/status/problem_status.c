@@ -6,6 +6,7 @@
 
 #include "client/common/monitoring/problem_health.h"
 #include "client/common/protocol/level.h"
+#include "client/common/protocol/site_recovery.h"
 #include "client/common/protocol/time_limits.h"
 #include "node/api/status/problem_flow.h"
 
@@ -454,6 +455,25 @@ static void add_outdated(json_t *list, const struct status_facts *facts, uint64_
                       "it is refused, since it runs a release before " LEVEL_OLDEST_RELEASE);
 }
 
+static bool is_awaited_node(const struct status_facts *facts, uint64_t server)
+{
+    const struct site_node *node =
+        facts->site != NULL ? site_map_node(&facts->site->map, server) : NULL;
+
+    return node != NULL && site_recovery_awaits(node);
+}
+
+static void add_awaited(json_t *list, uint64_t server)
+{
+    const struct problem problem = {
+        .kind = PROBLEM_NODE_DOWN,
+        .server = (int64_t)server,
+        .is_critical = true,
+        .remedy = "on its machine, run millrace restore with its --id, and then millrace join"};
+
+    (void)problem_add(list, problem, "it has not joined the restored site");
+}
+
 static void add_nodes(json_t *list, const struct status_facts *facts)
 {
     const struct survey *survey = facts->survey;
@@ -461,7 +481,9 @@ static void add_nodes(json_t *list, const struct status_facts *facts)
 
     for (const struct survey_node *node = survey->nodes; node < survey->nodes + survey->count;
          node++) {
-        if (failure_of(facts, node->server)->is_outdated)
+        if (is_awaited_node(facts, node->server))
+            add_awaited(list, node->server);
+        else if (failure_of(facts, node->server)->is_outdated)
             add_outdated(list, facts, node->server);
         else if (!node->is_up && !problem_health_is_cut_off(survey, node->server))
             add_unconnected(list, facts, node->server);

@@ -93,17 +93,6 @@ static void note_lost_shards(struct status_facts *facts)
     }
 }
 
-static void note_awaited(struct status_facts *facts)
-{
-    const struct site_map *map = &facts->site->map;
-
-    SITE_EACH (at, site_recovery_awaited(map))
-        note(facts,
-             "node %" PRIu64 " has not joined the restored site: on its machine, run millrace "
-             "restore --id %" PRIu64 " as on the others, and then millrace join",
-             map->nodes[at].id, map->nodes[at].id);
-}
-
 void status_history_gather(struct node *node, struct status_facts *facts)
 {
     static const char *const names[] = {
@@ -135,8 +124,6 @@ void status_history_gather(struct node *node, struct status_facts *facts)
     history->whole_s = own.current_s;
     history->is_stuck = site.stuck;
     note_own(node, facts, &own, &site);
-    if (facts->site == NULL)
-        return;
-    note_lost_shards(facts);
-    note_awaited(facts);
+    if (facts->site != NULL)
+        note_lost_shards(facts);
 }

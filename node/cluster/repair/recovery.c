@@ -215,6 +215,13 @@ static enum err check_share(const struct node *node, const struct site_recovery 
                        ", whose metadata may lack the databases and fields of its rows; restore it "
                        "from the same backup, or begin again with the newest one on node %" PRIu64,
                        first, first);
+    /* Only parts are taken at different times. Otherwise some shards would silently be older. */
+    if (has_shards && share->backups != 0 && own.backups != 0 && share->backups != own.backups)
+        return err_set(ERR_INVALID,
+                       "this machine was restored from another backup than node %" PRIu64
+                       ", so its shards may lack rows; empty its data directory, and restore it "
+                       "from the same backup",
+                       first);
     return ERR_OK;
 }
 

@@ -99,6 +99,20 @@ def test_each_machine_brings_its_own_shards_and_the_site_refuses_until_all_have(
         assert all(sorted(shard["voters"]) == [1, 2, 3] for shard in site_map(first)["shards"])
 
 
+def test_a_machine_with_an_older_backup_is_refused(tmp_path):
+    with Machines(tmp_path) as machines:
+        key, _, monday, tuesday = first_site(machines, shards=2)
+        first, second = machines.add(), machines.add()
+        restore(first, 1, tuesday, nodes="1,2")
+        token = token_in(first.complete("init", "--name", "hq-b", "--site-key", key))
+        for options in ((), ("--own-shards",)):
+            restore(second, 2, monday, nodes="1,2", options=options)
+            assert "another backup than node 1" in refusal(second.set_up("join", token))
+        said = wait_until(lambda: "node 2: it has not joined" in (text := first.sudo("status").stdout) and text,
+                          first.tail, pause_max=COMMAND_PAUSE)
+        assert "replace or remove" not in said
+
+
 @pytest.mark.extra
 def test_an_arbiter_and_a_node_without_a_shard_do_not_hold_up_the_rows(tmp_path):
     options = {"nodes": "4,5,7", "options": ("--arbiter", 4)}
