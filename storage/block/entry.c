@@ -81,6 +81,8 @@ static bool has_valid_transit(const struct entry_header *header)
 {
     if (header->kind != ENTRY_BLOCK && (header->flags != 0 || header->clock != 0))
         return false;
+    if (header->flags == ENTRY_GUARDED)
+        return header->clock == 0 && header->producer == 0;
     return (header->flags & ~ENTRY_IN_DOUBT) <= ENTRY_CONVERTIBLE &&
            (header->clock != 0 || header->deadline_ms == 0);
 }

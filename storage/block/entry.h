@@ -69,6 +69,9 @@ enum {
     ENTRY_CONVERTIBLE = 2, /* The leader converts its values to the types of their fields. */
     /* A copy may be stored. If it meets a gap, the leader finds out whether one is. */
     ENTRY_IN_DOUBT = 4,
+    /* It is stored only if none of its rows was written after the log index in `deadline_ms`
+     * (storage/store_guard.h). It has no other flag, no clock and no producer. */
+    ENTRY_GUARDED = 8,
 };
 
 struct entry_header {

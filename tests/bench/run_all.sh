@@ -28,7 +28,7 @@ run() {
 mkdir -p "$results"
 cmake --preset release >"$results/build.log"
 cmake --build --preset release --target programs bench.echo bench.codec bench.scan bench.catalog bench.years \
-    bench.payload bench.store bench.log bench.line_protocol >>"$results/build.log"
+    bench.payload bench.store bench.log bench.line_protocol bench.copy >>"$results/build.log"
 git describe --always --dirty >"$results/commit.txt"
 
 run history tests/bench/run peers.history $bin
@@ -67,6 +67,7 @@ run restart tests/bench/run bench_restart $bin --rounds 6
 run start tests/bench/run bench_start $bin --rounds 3
 run tls tests/bench/run bench_tls $bin --rounds 5 --seconds 2
 run delete tests/bench/run bench_delete $bin
+run rewrite tests/bench/run bench_rewrite $bin
 run drop tests/bench/run bench_drop $bin
 run rows tests/bench/run bench_rows $bin
 run codec $bin/bench.codec

@@ -37,6 +37,7 @@ static const char rewrite_usage[] =
     "  --dry-run               check the rows and show what would change, but change nothing\n"
     "  --yes                   do not ask for confirmation; leave rows that are about to expire\n"
     "  --again                 run even if this rewrite was done before, or its copies exist\n"
+    "  --replace               replace the values that the new series and fields have\n"
     "  --allow-duplicates      run even if an uplink would leave the old rows at its center\n"
     "  --abandon               alone: give up the site's unfinished rewrite, where it has stopped\n"
     "\n"
@@ -109,24 +110,40 @@ static int report_unchanged(struct rewrite_command *command, enum err err)
 /* ---- Running ------------------------------------------------------------------------------- */
 
 /* Say what has arrived since the rewrite began, and is therefore as its device has written it. */
-static void tell_arrivals(struct rewrite_job *job)
+static enum err tell_unconverted(struct rewrite_job *job)
 {
     struct changes_range range = rewrite_job_range(job, 0);
-    int64_t after_ns =
-        max_i64(range.from_ns, job->progress.newest_ns + (job->progress.newest_ns < INT64_MAX));
-    uint64_t count = 0;
+    int64_t after_ns = job->progress.newest_ns + (job->progress.newest_ns < INT64_MAX);
+    uint64_t later = 0, within = 0;
+    enum err err = rewrite_job_count(
+        job, rewrite_job_count_query(job, max_i64(range.from_ns, after_ns), range.to_ns), &later);
 
-    if (rewrite_request_is_in_place(job->request) &&
-        rewrite_job_count(job, rewrite_job_count_query(job, after_ns, range.to_ns), &count) !=
-            ERR_OK)
-        cli_error("rewrite", 0, "cannot check whether a device still writes: %s", err_detail());
-    else if (count > 0)
+    if (err == ERR_OK && job->request->filter.size == 0) /* Converted values may not match it. */
+        err =
+            rewrite_job_count(job, rewrite_job_count_query(job, range.from_ns, after_ns), &within);
+    within = within - min_u64(within, job->values) + job->late_values;
+    if (within > 0)
+        cli_error("rewrite", 0,
+                  "at least %s written among the converted ones since the rewrite began, before "
+                  "%s, and stayed as written. If they have the old unit, have the device send "
+                  "them again in the new one",
+                  plural_either(within, "value was", "values were").text, time_text(after_ns).text);
+    if (later > 0)
         cli_error("rewrite", 0,
                   "a device still writes these fields: %s arrived since the rewrite began, and "
                   "stayed as written. If it has the old unit, correct it, and then rewrite its "
                   "rows with --from %s",
-                  plural(count, "value").text, time_text(after_ns).text);
-    else if (job->late_values + job->unmoved > 0)
+                  plural(later, "later value").text, time_text(after_ns).text);
+    return err;
+}
+
+static void tell_arrivals(struct rewrite_job *job)
+{
+    bool is_in_place = rewrite_request_is_in_place(job->request);
+
+    if (is_in_place && tell_unconverted(job) != ERR_OK)
+        cli_error("rewrite", 0, "cannot check whether a device still writes: %s", err_detail());
+    if (!is_in_place && job->late_values + job->unmoved > 0)
         cli_error("rewrite", 0,
                   "a device still writes under the old name: %s arrived since the rewrite began, "
                   "of which %" PRIu64 " moved too. Correct the device, and then repeat the command "
@@ -183,10 +200,13 @@ static int run_rewrite(struct rewrite_command *command, const char *event)
         return cli_error("rewrite", CLI_FAILED,
                          "some rows are overwritten faster than they can be moved, so they exist "
                          "under both names: stop their writer, and repeat the command");
-    printf("%s %s\n", rewrite_request_is_in_place(job->request) ? "converted" : "moved",
-           plural(job->values - (rewrite_request_is_in_place(job->request) ? job->refused : 0),
-                  "value")
-               .text);
+    if (rewrite_request_is_in_place(job->request))
+        printf("converted %s\n",
+               plural(job->values - min_u64(job->values, job->refused + job->late_values), "value")
+                   .text);
+    else
+        printf("moved %s%s\n", plural(job->values, "value").text,
+               job->records.has_progress ? " since the interruption" : "");
     (void)fflush(stdout);
     tell_arrivals(job);
     rewrite_readers_tell_centers(&command->readers, job);
@@ -206,7 +226,9 @@ static void tell_plan(const struct rewrite_job *job, const struct rewrite_plan *
               job->request->rows.table, job->policy.text, plural(plan->values, "value").text,
               rewrite_request_is_in_place(job->request) ? "converted in place" : "moved",
               time_text(plan->oldest_ns).text, time_text(plan->newest_ns).text);
-    if (plan->present > 0)
+    if (plan->present > 0 && job->request->replaces)
+        cli_error("rewrite", 0, "%s will be replaced", plural(plan->present, "other value").text);
+    else if (plan->present > 0)
         cli_error("rewrite", 0, "%s stored under the new name already, with equal values",
                   plural_either(plan->present, "of them is", "of them are").text);
 }
@@ -232,7 +254,7 @@ static int report_no_rows(struct rewrite_command *command, const struct rewrite_
 
 static int confirm_plan(struct rewrite_command *command, const struct rewrite_plan *plan)
 {
-    if (plan->present > 0 && !command->again)
+    if (plan->present > 0 && !command->again && !command->request.replaces)
         return cli_error("rewrite", CLI_FAILED,
                          "nothing was changed, because those would replace each other. If they are "
                          "copies of the same readings, add --again to keep each once");
@@ -270,6 +292,8 @@ static int begin_rewrite(struct rewrite_command *command)
         cli_error("rewrite", 0, "retention is about to remove the rows before %s, so %s left out",
                   time_text(job->progress.entry.from_ns).text,
                   plural_either(plan.expiring, "value is", "values are").text);
+    if (plan.expiring > 0 && command->readers.has_uplinks)
+        cli_error("rewrite", 0, "run the commands for centers only once those rows have expired");
     if (plan.values == 0)
         return report_no_rows(command, &plan);
     err = rewrite_readers_tell(&command->readers, job, plan.oldest_ns);
@@ -308,15 +332,19 @@ static int report_earlier(struct rewrite_command *command, const struct rewrite_
                          "nothing was changed, because values could be converted twice. At %s, "
                          "this %s scaled them, up to %s: %s. Select other rows, or add --again",
                          began.text, earlier->is_abandoned ? "abandoned rewrite" : "rewrite",
-                         time_text(earlier->to_ns).text, command_of(command, earlier));
+                         earlier->to_ns < INT64_MAX ? time_text(earlier->to_ns).text : "the end",
+                         command_of(command, earlier));
     printf("this rewrite began at %s and has finished; nothing was changed\n", began.text);
     (void)fflush(stdout);
     job->progress.entry = *earlier;
     if (rewrite_request_is_in_place(job->request))
-        cli_error("rewrite", 0, "--again would convert the values a second time");
+        cli_error("rewrite", 0,
+                  "add --again only if the values have been replaced or scaled back since, as it "
+                  "converts them all");
     else if (rewrite_move_count(job) == ERR_OK && job->unmoved > 0)
         cli_error("rewrite", 0,
-                  "a device has written %s under the old name since; add --again to move those",
+                  "the old name has %s again, as when a device still writes it; add --again to "
+                  "move those",
                   plural(job->unmoved, "value").text);
     rewrite_readers_tell_centers(&command->readers, job);
     return CLI_OK;
@@ -383,6 +411,31 @@ static int abandon_rewrite(struct rewrite_command *command)
 
 /* ---- The command --------------------------------------------------------------------------- */
 
+/* Until a rewrite in place has its marks, nothing tells the values that it has selected from later
+ * ones. It has converted none, so it is forgotten, and its repeat checks and reports anew. */
+static enum err forget_unmarked(struct rewrite_command *command)
+{
+    struct rewrite_job *job = &command->job;
+    struct rewrite_progress fresh = job->progress;
+    enum err err = ERR_OK;
+
+    if (!job->records.has_progress || job->records.progress.stage != REWRITE_BEGUN ||
+        !rewrite_request_is_in_place(job->request))
+        return ERR_OK;
+    cli_error("rewrite", 0,
+              "the interrupted attempt had not yet begun to convert, so this one selects the rows "
+              "anew, including those that were written since");
+    job->progress = job->records.progress;
+    job->progress.owner = fresh.owner;
+    if (!command->is_dry && (err = rewrite_job_save(job, NULL)) == ERR_OK &&
+        (err = rewrite_job_remove_marks(job)) == ERR_OK)
+        err = rewrite_record_end(job->m, &job->records, &fresh.entry, false, NULL);
+    job->progress = fresh;
+    job->records.has_progress = false;
+    job->records.progress_version = 0;
+    return err;
+}
+
 static int choose_step(struct rewrite_command *command)
 {
     struct rewrite_job *job = &command->job;
@@ -400,6 +453,8 @@ static int choose_step(struct rewrite_command *command)
             "nothing was changed, because another rewrite is running or was "
             "interrupted. Repeat it, or give it up with millrace rewrite --abandon: %s",
             command_of(command, unfinished));
+    if ((err = forget_unmarked(command)) != ERR_OK)
+        return report_unchanged(command, err);
     is_new = !job->records.has_progress && (command->again || !find_earlier(job, &earlier));
     err = rewrite_readers_fetch(&command->readers, job);
     /* Once its rows have moved, the site may take the selection for a mistake. */
@@ -436,6 +491,7 @@ static int parse_rewrite(struct rewrite_command *command, int argc, char **argv)
         {"dry-run", .flag = &command->is_dry},
         {"yes", .flag = &command->yes},
         {"again", .flag = &command->again},
+        {"replace", .flag = &request->replaces},
         {"allow-duplicates", .flag = &command->allows_duplicates},
         {"abandon", .flag = &command->abandons},
         {0},
@@ -452,7 +508,8 @@ static int parse_rewrite(struct rewrite_command *command, int argc, char **argv)
     if (command->abandons)
         return cli_option_forbid("rewrite",
                                  "db table where zone from to field if set-tag drop-tag "
-                                 "rename-field scale rename-table dry-run again allow-duplicates ",
+                                 "rename-field scale rename-table dry-run again replace "
+                                 "allow-duplicates ",
                                  "--abandon applies to the site's one unfinished rewrite");
     return rewrite_request_check(request);
 }

@@ -2,6 +2,7 @@
 
 #include <stdlib.h>
 
+#include "client/cli/rewrite/rewrite_write.h"
 #include "client/common/protocol/sender.h"
 #include "client/lib/call.h"
 #include "client/lib/client.h"
@@ -19,10 +20,11 @@ enum {
     DELETE_ROWS_MAX = 1 << 24, /* The shard compares them within one request. */
     DELETE_KEY_BYTES = 256 * 1024,
     DELETE_TIMEOUT_S = 600, /* A shard with many tombstones erases rows first. */
-    /* A record takes up to DELETE_KEY_BYTES and 100 KB, twice for an uplink with rows in flight. */
-    DELETES_WAITING_MAX = 4,
+    /* The record of one delete takes up to about a quarter of what a mark holds. */
+    WAITING_DELETES_MIN = 2,
+    WAITING_BYTES_MAX = MARK_REMOVALS_SIZE_MAX / 2,
     WAIT_POLL_MS = 100,
-    WAIT_QUIET_POLLS = 150,
+    WAIT_QUIET_POLLS = 20,
 };
 
 void rewrite_delete_fini(struct rewrite_delete *deletion)
@@ -101,20 +103,26 @@ enum err rewrite_delete_add(struct rewrite_delete *deletion, int64_t time_ns, ui
 
 /* ---- Deleting ------------------------------------------------------------------------------ */
 
-/* Find a reader of this kind that is too many deletes behind, and return its name or "". */
+/* Find a reader of this kind whose mark is half full of deletes, and set its name. */
 static enum err find_slow_reader(const struct rewrite_delete *deletion, enum mark_kind kind,
                                  struct mark_reply *reply, struct quote *name)
 {
     struct mark_key key = {deletion->job->progress.entry.storage, kind, {"", 0}};
     struct mark_request request = {
         .shard = deletion->shard, .op = MARK_LIST, .mark = mark_initial(key)};
+    struct mark_reply whole = {0};
     struct mark_item item;
     enum err err = mark_call(deletion->job->m, &request, reply);
 
-    while (err == ERR_OK && mark_request_next(&reply->response, &item))
-        if (item.mark.delete_count >= DELETES_WAITING_MAX)
+    while (err == ERR_OK && mark_request_next(&reply->response, &item)) {
+        if (item.mark.delete_count < WAITING_DELETES_MIN)
+            continue;
+        err = mark_call_get(deletion->job->m, deletion->shard, item.mark.key, &whole);
+        if (err == ERR_OK && whole.mark.removals.size + whole.mark.deletes.size > WAITING_BYTES_MAX)
             *name = quote(kind == MARK_UPLINK ? item.mark.key.name
                                               : slice_from_text("the continuous queries"));
+    }
+    mark_call_fini(&whole);
     return err;
 }
 
@@ -144,30 +152,17 @@ static enum err wait_for_readers(const struct rewrite_delete *deletion, uint64_t
     return err;
 }
 
-static enum err call_shard(const struct rewrite_delete *deletion, enum frame_type type,
-                           struct bytes *request, struct bytes *response)
-{
-    struct call call = {.type = type,
-                        .prefers_leader = true,
-                        .shard = deletion->shard,
-                        .timeout_ns = DELETE_TIMEOUT_S * (uint64_t)NS_PER_S,
-                        .response = response};
-
-    return io_call_with(deletion->job->m->io, &call, request, "a delete");
-}
-
 static enum err open_producer(const struct rewrite_delete *deletion)
 {
-    struct bytes request = {0};
-    struct buf *entry;
+    struct buf *entry = NULL;
+    bool is_new;
     enum err err = sender_opening(&(struct sender){.epoch = DELETE_EPOCH}, DELETE_PRODUCER,
                                   deletion->shard, &entry);
 
-    if (err != ERR_OK)
-        return err;
-    bytes_put(&request, entry->bytes, entry->size);
+    if (err == ERR_OK)
+        err = rewrite_write_entry(deletion->job, deletion->shard, entry, &is_new);
     buf_unref(entry);
-    return call_shard(deletion, FRAME_WRITE, &request, NULL);
+    return err;
 }
 
 static void put_removal(const struct rewrite_delete *deletion, uint64_t index, struct bytes *out)
@@ -208,6 +203,11 @@ static void put_removal(const struct rewrite_delete *deletion, uint64_t index, s
 enum err rewrite_delete_flush(struct rewrite_delete *deletion)
 {
     struct bytes request = {0}, response = {0};
+    struct call call = {.type = FRAME_DELETE,
+                        .prefers_leader = true,
+                        .shard = deletion->shard,
+                        .timeout_ns = DELETE_TIMEOUT_S * (uint64_t)NS_PER_S,
+                        .response = &response};
     struct reader reader;
     uint64_t index;
     enum err err;
@@ -222,7 +222,7 @@ enum err rewrite_delete_flush(struct rewrite_delete *deletion)
         return err;
     REWRITE_STEP();
     put_removal(deletion, index, &request);
-    err = call_shard(deletion, FRAME_DELETE, &request, &response);
+    err = io_call_with(deletion->job->m->io, &call, &request, "a delete");
     reader = reader_on(response.data, response.size);
     deletion->kept += reader_u64(&reader);
     if (err == ERR_OK && !reader_done(&reader))

@@ -1,7 +1,7 @@
 #include "client/cli/rewrite/rewrite_in_place.h"
 
 #include "client/cli/common/cli_progress.h"
-#include "client/cli/rewrite/rewrite_page.h"
+#include "client/cli/rewrite/rewrite_write.h"
 #include "storage/base/integers.h"
 #include "storage/base/rand.h"
 
@@ -62,23 +62,27 @@ static bool skip_converted(struct rewrite_page *page, uint64_t wanted)
 static enum err write_unchanged(struct conversion *conversion)
 {
     struct rewrite_page *page = &conversion->page;
-    enum err err = rewrite_page_look_up(page, conversion->job, REWRITE_FOUND);
+    enum err err = rewrite_page_look_up(page, conversion->job, REWRITE_FOUND,
+                                        conversion->job->mark.mark.ranges[0].upto);
 
     for (struct rewrite_column *field = page->fields;
          err == ERR_OK && field < page->fields + page->field_count; field++) {
         for (uint32_t row = 0; row < page->rows; row++) {
             uint8_t cell = field->cells[row];
 
-            if (cell == 0 ||
-                ((cell & REWRITE_FOUND) != 0 && field->found[row] != field->before[row]))
+            if (cell == 0)
                 continue;
+            if ((cell & REWRITE_FOUND) != 0 && field->found[row] != field->before[row]) {
+                conversion->job->late_values += field->found[row] != field->after[row];
+                continue;
+            }
             if ((cell & REWRITE_MISFIT) != 0)
                 rewrite_page_note_refusal(page, conversion->job, field, row);
             else if (field->after[row] != field->before[row])
                 field->cells[row] |= REWRITE_WRITE;
         }
     }
-    return err == ERR_OK ? rewrite_page_write(page, conversion->job) : err;
+    return err == ERR_OK ? rewrite_write(page, conversion->job) : err;
 }
 
 /* Whether reading up to the mark can have returned rows that were written after it. */
@@ -108,7 +112,9 @@ static enum err finish_recorded(struct conversion *conversion)
 
     if (job->cursor.newest_ns < range.to_ns) /* Later rows have arrived since. */
         range.to_ns = job->cursor.newest_ns + 1;
-    err = rewrite_page_read_again(page, job, &range, job->cursor.place, job->cursor.end);
+    err = rewrite_write_begin(job, range.shard);
+    if (err == ERR_OK)
+        err = rewrite_page_read_again(page, job, &range, job->cursor.place, job->cursor.end);
     if (err == ERR_OK)
         err = is_merged(conversion, &merged);
     if (err != ERR_OK || page->rows == 0)
@@ -138,7 +144,9 @@ static enum err convert_next(struct conversion *conversion)
     enum err err;
 
     close_page(conversion);
-    err = rewrite_page_read(&conversion->page, job, &conversion->range, &cursor->end);
+    err = rewrite_write_begin(job, conversion->range.shard);
+    if (err == ERR_OK)
+        err = rewrite_page_read(&conversion->page, job, &conversion->range, &cursor->end);
     if (err != ERR_OK)
         return err;
     for (const struct rewrite_run *run = page->runs; run < page->runs + page->run_count; run++)

@@ -4,10 +4,11 @@
 
 #include "client/lib/client_policy.h"
 #include "client/lib/query.h"
+#include "storage/base/clk.h"
 #include "storage/base/integers.h"
 #include "storage/base/rand.h"
 
-enum { WRITER_SERIES_MAX = 100000, WRITER_BATCH_ROWS = 65536, WRITER_LINGER_MS = 1000 };
+enum { FLOOR_MARGIN_S = 10 };
 enum { COUNT_TIMEOUT_MS = 600000, TAKE_TRIES = 8 };
 
 /* ---- Opening ------------------------------------------------------------------------------- */
@@ -67,16 +68,19 @@ enum err rewrite_job_open(struct rewrite_job *job)
 {
     const struct cli_select *rows = &job->request->rows;
     struct rewrite_progress *progress = &job->progress;
-    enum err err = find_policy(job);
+    enum err err = rewrite_record_load(job->m, &job->records); /* It needs the admin role. */
 
+    job->shards = io_shards(job->m->io);
     if (err == ERR_OK)
-        err = rewrite_record_load(job->m, &job->records);
+        err = find_policy(job);
+    if (err == ERR_OK)
+        err = names_new(policy_storage_name(&job->storage), job->shards, &job->names);
     if (err != ERR_OK)
         return err;
     job->floor_ns = INT64_MIN;
-    job->shards = io_shards(job->m->io);
+    job->seen = calloc(job->shards, sizeof *job->seen);
     describe_selection(job);
-    if (job->options.failed || job->conditions.failed || job->scales.failed)
+    if (job->seen == NULL || job->options.failed || job->conditions.failed || job->scales.failed)
         return err_set(ERR_NO_MEMORY, "the options of a rewrite");
     /* The other texts are shorter than the options. */
     if (job->options.size > REWRITE_TEXT_MAX || strlen(rows->table) > NAME_SIZE_MAX)
@@ -100,7 +104,8 @@ enum err rewrite_job_open(struct rewrite_job *job)
 
 void rewrite_job_close(struct rewrite_job *job)
 {
-    (void)millrace_close(job->writer);
+    names_free(job->names);
+    free(job->seen);
     mark_call_fini(&job->mark);
     rewrite_record_fini(&job->records);
     bytes_fini(&job->options);
@@ -112,11 +117,23 @@ void rewrite_job_close(struct rewrite_job *job)
 
 /* ---- Reading ------------------------------------------------------------------------------- */
 
+/* Rows are rejected by their age, before the cutoff reaches them. */
+int64_t rewrite_job_floor(const struct rewrite_job *job)
+{
+    uint64_t retention_ns = job->limits->retention_ns;
+
+    if (retention_ns == 0 || retention_ns > INT64_MAX)
+        return job->floor_ns;
+    return max_i64(job->floor_ns,
+                   clk_wall_ns() - (int64_t)retention_ns + FLOOR_MARGIN_S * (int64_t)NS_PER_S);
+}
+
 struct changes_range rewrite_job_range(struct rewrite_job *job, uint32_t shard)
 {
     return (struct changes_range){.storage = job->storage.text,
                                   .shard = shard,
-                                  .from_ns = max_i64(job->progress.entry.from_ns, job->floor_ns),
+                                  .from_ns =
+                                      max_i64(job->progress.entry.from_ns, rewrite_job_floor(job)),
                                   .to_ns = job->progress.entry.to_ns,
                                   .continuity = &job->continuity};
 }
@@ -307,32 +324,8 @@ enum err rewrite_job_advance(struct rewrite_job *job, uint32_t shard)
                          : err;
 }
 
-/* ---- Writing ------------------------------------------------------------------------------- */
+/* ---- Targets ------------------------------------------------------------------------------- */
 
-enum err rewrite_job_ready_writer(struct rewrite_job *job)
-{
-    struct millrace_options options = job->request->rows.connect;
-    enum err err;
-
-    if (job->writer != NULL && names_series_count(job->writer->names) < WRITER_SERIES_MAX)
-        return ERR_OK;
-    (void)millrace_close(job->writer);
-    job->writer = NULL;
-    options.database = job->policy.text;
-    /* Each page is flushed, so nothing has to leave earlier. */
-    options.batch_rows = WRITER_BATCH_ROWS;
-    options.linger_ms = WRITER_LINGER_MS;
-    err = (enum err)millrace_open_as(&options, NULL, &job->writer);
-    if (err == ERR_OK)
-        err = client_policy_follow(job->writer);
-    if (err == ERR_OK &&
-        (!client_shares_site(job->m, job->writer) ||
-         !slice_equal(names_database(job->writer->names), policy_storage_name(&job->storage))))
-        return err_set(ERR_INVALID, "\"%s\" now stands for another policy", job->policy.text);
-    return err;
-}
-
-/* The writer remembers the types that it has looked up or decided. */
 static enum err find_type(struct rewrite_job *job, const char *name, enum field_type *ret_type)
 {
     struct slice table_name = slice_from_text(rewrite_request_target_table(job->request));
@@ -340,15 +333,13 @@ static enum err find_type(struct rewrite_job *job, const char *name, enum field_
     struct table *table;
     struct field *field;
     uint32_t series;
-    enum err err = rewrite_job_ready_writer(job);
+    enum err err = names_series(job->names, table_name, NULL, 0, &series);
 
-    if (err == ERR_OK)
-        err = names_series(job->writer->names, table_name, NULL, 0, &series);
     if (err != ERR_OK)
         return err;
-    table = names_table_of(job->writer->names, series);
+    table = names_table_of(job->names, series);
     if (names_known_field(table, name, 0) == NULL)
-        err = client_declare_look_up(job->writer, table, &field_name, 1);
+        err = client_declare_look_up(job->m, table, &field_name, 1);
     field = names_known_field(table, name, 0);
     *ret_type = field != NULL ? field->type : 0;
     return err;

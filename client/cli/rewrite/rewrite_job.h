@@ -8,7 +8,6 @@
  *
  * INVARIANTS  That separation is not guaranteed, so no value may be lost or converted twice if a
  *             read returns later values too.
- * Memory      The writer is replaced before it knows more than a fixed number of series.
  * Thread      The main thread. All calls block.
  */
 #ifndef CLIENT_CLI_REWRITE_REWRITE_JOB_H
@@ -28,7 +27,7 @@
 
 /** Set `m` and `request`, and zero the rest. */
 struct rewrite_job {
-    struct millrace *m;                    /* Borrowed. It reads, deletes and saves. */
+    struct millrace *m;                    /* Borrowed.  */
     const struct rewrite_request *request; /* Borrowed. */
 
     struct policy_storage storage; /* The storage name of the retention policy. */
@@ -41,19 +40,21 @@ struct rewrite_job {
     struct query_match where[QUERY_TAGS_MAX];
     const char *fields[REWRITE_FIELDS_MAX];
     uint32_t where_count, field_count; /* No fields means all. */
+    int64_t pruned_ns;                 /* Pruning or retention may have removed rows before this. */
     int64_t floor_ns; /* Earlier rows cannot be written any more, so they are not read. */
 
     struct rewrite_records records;
     struct rewrite_progress progress;
     struct bytes options, conditions, scales; /* Owned. A new `progress.entry` borrows them. */
 
-    struct millrace *writer; /* Owned. NULL until it is needed. */
+    struct names *names; /* Owned: the types of the targets that have been looked up. */
+    uint64_t *seen;      /* Owned: for each shard, the log index that guards the next write. */
     struct continuity continuity;
     struct mark_reply mark;       /* The rewrite's mark in the present shard. */
     struct rewrite_cursor cursor; /* Its state. */
 
     uint64_t values;      /* How many this process has moved or converted. */
-    uint64_t late_values; /* How many of those have arrived while it ran. */
+    uint64_t late_values; /* How many it has found to be written since it began. */
     uint64_t unmoved;     /* How many have arrived after its last pass. */
     uint64_t refused;     /* How many it has left, because they would not fit or replace another. */
     struct bytes why;     /* Owned: a sentence about the first of those. */
@@ -65,6 +66,8 @@ struct rewrite_job {
 MUST_CHECK enum err rewrite_job_open(struct rewrite_job *job);
 void rewrite_job_close(struct rewrite_job *job);
 
+/** The later of `floor_ns` and the oldest time that can be written now. */
+int64_t rewrite_job_floor(const struct rewrite_job *job);
 /** The selected times in one shard, for all log indexes. */
 struct changes_range rewrite_job_range(struct rewrite_job *job, uint32_t shard);
 
@@ -111,8 +114,5 @@ MUST_CHECK enum err rewrite_job_target(struct rewrite_job *job, const char *name
 
 /** List the new names of the job's `fields`, each once, and return their number. */
 uint32_t rewrite_job_target_fields(const struct rewrite_job *job, const char **ret_names);
-
-/** Open or replace `writer`, which must have no rows in flight. */
-MUST_CHECK enum err rewrite_job_ready_writer(struct rewrite_job *job);
 
 #endif

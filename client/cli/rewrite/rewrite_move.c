@@ -4,7 +4,7 @@
 
 #include "client/cli/common/cli_progress.h"
 #include "client/cli/rewrite/rewrite_delete.h"
-#include "client/cli/rewrite/rewrite_page.h"
+#include "client/cli/rewrite/rewrite_write.h"
 #include "storage/base/integers.h"
 #include "storage/query/row_filter.h"
 
@@ -70,16 +70,18 @@ static bool choose_copies(struct rewrite_page *page)
 
 static enum err copy_page(struct rewrite_page *page, struct rewrite_job *job)
 {
-    enum err err = rewrite_page_look_up(page, job, REWRITE_FOUND);
+    enum err err = rewrite_write_begin_page(job, page);
 
+    if (err == ERR_OK)
+        err = rewrite_page_look_up(page, job, REWRITE_FOUND, 0);
     if (err == ERR_OK && has_refusal(page, 0, page->rows)) {
-        err = rewrite_page_look_up(page, job, REWRITE_STALE);
+        err = rewrite_page_look_up(page, job, REWRITE_STALE, 0);
         refuse_rows(page, job);
     }
     if (err != ERR_OK || !choose_copies(page))
         return err;
-    err = rewrite_page_write(page, job);
-    return err == ERR_OK ? rewrite_page_look_up(page, job, REWRITE_FOUND) : err;
+    err = rewrite_write(page, job);
+    return err == ERR_OK ? rewrite_page_look_up(page, job, REWRITE_FOUND, 0) : err;
 }
 
 static enum err delete_if_copied(struct move_pass *pass, uint32_t row)

@@ -7,7 +7,8 @@
  * progress there is, so a pass can be repeated after any failure.
  *
  * INVARIANTS  A target is written only if it was found empty, or with the conversion of an earlier
- *             version of the same value. Otherwise the whole row stays, and is counted as refused.
+ *             version of the same value, or with --replace. Otherwise the whole row stays, and is
+ *             counted as refused.
  * Limits      After a few passes with changes in each, it sets `is_unsettled` and gives up.
  * Thread      The job's.
  */

@@ -5,7 +5,6 @@
 
 #include "client/cli/output/cli_print.h"
 #include "client/common/formats/field_fit.h"
-#include "client/lib/client.h"
 #include "storage/base/check.h"
 #include "storage/base/integers.h"
 #include "storage/block/series_selector.h"
@@ -13,8 +12,6 @@
 #include "storage/text/quote.h"
 
 enum {
-    /* A wider row may arrive in pieces (millrace_scan()), which no digest of a row could cover. */
-    PAGE_COLUMNS_MAX = 1900,
     /* The tags of one lookup. Escaped, they stay below QUERY_PATTERN_MAX. */
     GROUP_KEY_BYTES = QUERY_PATTERN_MAX / 5,
     PAGE_BYTES = 4 << 20,
@@ -41,6 +38,12 @@ void rewrite_page_fini(struct rewrite_page *page)
 static enum err no_page_memory(void)
 {
     return err_set(ERR_NO_MEMORY, "a page of rows");
+}
+
+static enum err too_wide(void)
+{
+    return err_set(ERR_LIMIT, "the selected rows have more than about a thousand fields: rewrite "
+                              "fewer series or one field at a time, with --where or --field");
 }
 
 /* ---- Runs ---------------------------------------------------------------------------------- */
@@ -182,7 +185,7 @@ static void find_rival_fields(struct rewrite_page *page, const struct rewrite_co
 }
 
 /* Give a field its arrays, from `memory`, which has FIELD_WORDS words for each row. */
-enum { FIELD_WORDS = 4 };
+enum { FIELD_WORDS = 5 };
 
 static void fill_field(struct rewrite_page *page, const struct column *source, uint64_t *memory)
 {
@@ -196,7 +199,8 @@ static void fill_field(struct rewrite_page *page, const struct column *source, u
                                      .before = source->values,
                                      .after = memory,
                                      .found = memory + rows,
-                                     .cells = (uint8_t *)(memory + 3 * rows)};
+                                     .expected = memory + 3 * rows,
+                                     .cells = (uint8_t *)(memory + 4 * rows)};
     static_assert(REWRITE_VALUE == 1, "the flag is copied from `present`");
     memcpy(field->cells, source->present, rows);
     for (const struct rewrite_run *run = page->runs; run < page->runs + page->run_count; run++)
@@ -277,11 +281,8 @@ static enum err add_rows(struct rewrite_page *page, struct rewrite_job *job,
     what.on_part = take_part;
     what.ctx = &reading;
     err = changes_reader_page(job->m, range, &what, place);
-    if (reading.failure.code == ERR_LIMIT || page->columns.count > PAGE_COLUMNS_MAX)
-        return err_set(ERR_LIMIT,
-                       "the rows have more than %d tags and fields: rewrite one series or one "
-                       "field at a time, with --where or --field",
-                       PAGE_COLUMNS_MAX);
+    if (reading.failure.code == ERR_LIMIT)
+        return too_wide();
     return reading.failure.code != ERR_OK ? err_restore(&reading.failure) : err;
 }
 
@@ -313,6 +314,21 @@ static int64_t last_time(const struct rewrite_page *page, const struct rewrite_r
     return page->times_ns[run->first + run->count - 1];
 }
 
+/* The fields of wide rows arrive in several batches, so their times repeat. */
+static bool has_split_rows(const struct rewrite_page *page)
+{
+    for (uint32_t i = 0; i < page->run_count; i++) {
+        const struct rewrite_run *run = page->sorted[i].run;
+
+        if (i > 0 && slice_equal(run->source, page->sorted[i - 1].run->source))
+            return true;
+        for (uint32_t row = run->first + 1; row < run->first + run->count; row++)
+            if (page->times_ns[row] <= page->times_ns[row - 1])
+                return true;
+    }
+    return false;
+}
+
 static enum err sort_runs(struct rewrite_page *page)
 {
     struct rewrite_sorted_run *sorted;
@@ -327,7 +343,7 @@ static enum err sort_runs(struct rewrite_page *page)
     for (uint32_t i = 1; i < page->run_count; i++)
         if (sorted[i].run->hash == sorted[i - 1].run->hash)
             sorted[i].reach_ns = max_i64(sorted[i].reach_ns, sorted[i - 1].reach_ns);
-    return ERR_OK;
+    return has_split_rows(page) ? too_wide() : ERR_OK;
 }
 
 static struct changes_page selection_of(const struct rewrite_job *job)
@@ -719,14 +735,12 @@ static void begin_lookup(struct page_lookup *lookup)
     if (lookup->flag == REWRITE_RIVAL)
         lookup->what.filter = request->filter;
     lookup->range = rewrite_job_range(job, 0);
-    if (rewrite_request_is_in_place(request))
-        lookup->range.since = job->mark.mark.ranges[0].upto;
     if (lookup->flag == REWRITE_STALE)
         lookup->range.upto = job->mark.mark.ranges[0].since;
 }
 
 enum err rewrite_page_look_up(struct rewrite_page *page, struct rewrite_job *job,
-                              enum rewrite_cell flag)
+                              enum rewrite_cell flag, uint64_t since)
 {
     struct page_lookup *lookup = calloc(1, sizeof *lookup);
     enum err err = ERR_OK;
@@ -739,6 +753,7 @@ enum err rewrite_page_look_up(struct rewrite_page *page, struct rewrite_job *job
     lookup->flag = flag;
     lookup->expects_copies = flag == REWRITE_FOUND && page->is_written && job->field_count == 0;
     begin_lookup(lookup);
+    lookup->range.since = since;
     for (uint32_t i = 0; flag == REWRITE_FOUND && i < page->field_count; i++)
         for (uint8_t *cell = page->fields[i].cells, *end = cell + page->rows; cell < end; cell++)
             *cell &= (uint8_t)~REWRITE_FOUND;
@@ -746,6 +761,9 @@ enum err rewrite_page_look_up(struct rewrite_page *page, struct rewrite_job *job
         end = end_of_group(page, first);
         err = look_up_group(lookup, first, end);
     }
+    for (uint32_t i = 0; job->request->replaces && i < page->field_count; i++)
+        for (uint8_t *cell = page->fields[i].cells, *end = cell + page->rows; cell < end; cell++)
+            *cell |= (*cell & REWRITE_FOUND) != 0 ? REWRITE_STALE : 0;
     for (uint32_t i = 0; i < QUERY_TAGS_MAX; i++)
         bytes_fini(&lookup->values[i]);
     rewrite_page_fini(&lookup->other);
@@ -820,7 +838,7 @@ void rewrite_page_note_refusal(const struct rewrite_page *page, struct rewrite_j
     } else {
         bytes_put_text(out, " would replace ");
         put_value(run->target, field->name, field->type, &field->found[row], out);
-        bytes_put_text(out, ". Select other times, or delete the wrong one of the two");
+        bytes_put_text(out, ". Select other times, delete the wrong one, or add --replace");
     }
 }
 
@@ -845,63 +863,4 @@ void rewrite_page_note_doubt(const struct rewrite_page *page, struct rewrite_job
     put_row_name(page, &page->runs[page->run_count - 1], page->rows - 1, &job->why);
     bytes_put_text(&job->why, ", and later changes hide which. Check those series, and the ones "
                               "between them in an export, against a backup");
-}
-
-/* ---- Writing ------------------------------------------------------------------------------- */
-
-static void set_value(const struct rewrite_column *field, uint32_t row,
-                      struct millrace_value *value)
-{
-    value->name = field->name;
-    value->type = (enum millrace_type)field->type;
-    if (field->type == FIELD_STRING) {
-        value->as.s.data = columns_text(field->source, row).data;
-        value->as.s.size = columns_text(field->source, row).size;
-    } else if (field->type == FIELD_BOOL) {
-        value->as.b = field->after[row] != 0;
-    } else {
-        value->as.u = field->after[row];
-    }
-}
-
-static enum err write_run(const struct rewrite_page *page, struct millrace *writer,
-                          const struct rewrite_run *run, struct millrace_value *values)
-{
-    struct key_parts parts;
-    uint32_t series;
-    enum err err;
-
-    CHECK(key_parse(run->target.data, run->target.size, &parts) == 0);
-    err = names_series(writer->names, parts.table, parts.tags, parts.tag_count, &series);
-    for (uint32_t row = run->first; row < run->first + run->count && err == ERR_OK; row++) {
-        uint32_t count = 0;
-
-        for (uint32_t i = 0; i < page->field_count; i++)
-            if ((page->fields[i].cells[row] & REWRITE_WRITE) != 0)
-                set_value(&page->fields[i], row, &values[count++]);
-        for (uint32_t at = 0; at < count && err == ERR_OK; at += FIELD_COUNT_MAX)
-            err = (enum err)millrace_write(writer, series, page->times_ns[row], values + at,
-                                           min_u32(count - at, FIELD_COUNT_MAX));
-    }
-    return err;
-}
-
-enum err rewrite_page_write(struct rewrite_page *page, struct rewrite_job *job)
-{
-    struct millrace_value *values = calloc(page->field_count + 1, sizeof *values);
-    enum err err = values != NULL ? rewrite_job_ready_writer(job) : no_page_memory();
-
-    for (uint32_t i = 0; i < page->run_count && err == ERR_OK; i++) {
-        if (!page->runs[i].stays)
-            err = write_run(page, job->writer, &page->runs[i], values);
-        if (err == ERR_OK && FAULT("rewrite.small_pages")) { /* A part of the page is stored. */
-            err = (enum err)millrace_flush(job->writer, UINT32_MAX);
-            REWRITE_STEP();
-        }
-    }
-    free(values);
-    page->is_written = true;
-    if (err == ERR_OK)
-        err = (enum err)millrace_flush(job->writer, UINT32_MAX);
-    return err == ERR_TOO_OLD ? ERR_OK : err;
 }

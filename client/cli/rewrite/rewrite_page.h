@@ -3,7 +3,7 @@
  *
  *     rewrite_page_read()      rows by series and time; a *run* is the rows of one series
  *     rewrite_page_look_up()   what else is stored at their targets, as flags of the *cells*
- *     rewrite_page_write()     the cells with REWRITE_WRITE
+ *     rewrite_write()          the cells with REWRITE_WRITE
  *
  * A lookup requests many series at once, by the sets of their tag values, and joins what comes back
  * with the page.
@@ -21,8 +21,8 @@ enum rewrite_cell {
     REWRITE_MISFIT = 2, /* The type of the target's field cannot hold the new value. */
     REWRITE_RIVAL = 4,  /* Another selected value has the same target. */
     REWRITE_FOUND = 8,  /* The target has a value, which is in `found`. */
-    REWRITE_STALE = 16, /* That value is the conversion of an earlier version of this one. */
-    REWRITE_WRITE = 32, /* The caller sets this for rewrite_page_write(). */
+    REWRITE_STALE = 16, /* It may be replaced: it is an earlier copy, or the user says so. */
+    REWRITE_WRITE = 32, /* The caller sets this for rewrite_write(). */
 };
 
 /** One field of a page. The arrays have an element for each row; a string counts as its hash. */
@@ -32,7 +32,8 @@ struct rewrite_column {
     enum field_type type; /* Its type, or the one that it is going to get. */
     uint64_t hash;        /* key_hash() of the name of the source. */
     uint64_t *before, *after, *found;
-    uint8_t *cells; /* Bits of enum rewrite_cell. */
+    uint64_t *expected; /* Scratch memory for rewrite_write(). */
+    uint8_t *cells;     /* Bits of enum rewrite_cell. */
 };
 
 struct rewrite_run {
@@ -52,9 +53,9 @@ struct rewrite_page {
     struct rewrite_run *runs;
     uint32_t field_count, run_count;
     uint64_t value_count;
+    bool is_written; /* A lookup then expects the new values. */
 
     /* The remaining members are private. */
-    bool is_written;
     struct columns columns;
     struct rewrite_sorted_run *sorted;
     uint32_t field_capacity, run_capacity, sorted_capacity;
@@ -77,10 +78,10 @@ MUST_CHECK enum err rewrite_page_read_again(struct rewrite_page *page, struct re
                                             struct query_place place, struct query_place end);
 
 /** Set or clear `flag` in all cells. It is REWRITE_FOUND, REWRITE_RIVAL, or REWRITE_STALE, which
- * needs the first one and the job's mark of the page's shard. In place, each target has a value, so
- * REWRITE_FOUND is only for those that may have been written since that mark. */
+ * needs the first one and the job's mark of the page's shard. Unless `since` is 0, values that were
+ * certainly written up to that log index are not found. */
 MUST_CHECK enum err rewrite_page_look_up(struct rewrite_page *page, struct rewrite_job *job,
-                                         enum rewrite_cell flag);
+                                         enum rewrite_cell flag, uint64_t since);
 
 /** Whether writing a cell would lose a value, or is impossible. */
 static inline bool rewrite_page_refuses(const struct rewrite_column *field, uint32_t row)
@@ -98,9 +99,5 @@ void rewrite_page_note_refusal(const struct rewrite_page *page, struct rewrite_j
 
 /** The same for all values of a page, of which an unknown part is converted. */
 void rewrite_page_note_doubt(const struct rewrite_page *page, struct rewrite_job *job);
-
-/** Write the cells with REWRITE_WRITE, and wait until they are stored. Rows that retention has
- * reached meanwhile are skipped. Errors: those of millrace_write() and millrace_flush(). */
-MUST_CHECK enum err rewrite_page_write(struct rewrite_page *page, struct rewrite_job *job);
 
 #endif

@@ -12,7 +12,7 @@
 
 #define PLAN_DAY_NS (86400 * (int64_t)NS_PER_S)
 
-enum { FLOOR_MARGIN_S = 10, ROLLUP_MARGIN_PARTS = 24 };
+enum { ROLLUP_MARGIN_PARTS = 24 };
 
 PRINTF_LIKE(2, 3) static void refuse_plan(struct rewrite_job *job, const char *format, ...)
 {
@@ -45,14 +45,11 @@ static enum err find_cutoff(struct rewrite_job *job, enum mark_kind kind, int64_
     return err;
 }
 
-/* Rows are rejected by their age, before the cutoff reaches them. */
 enum err rewrite_plan_floor(struct rewrite_job *job)
 {
     enum err err = find_cutoff(job, MARK_POSITION, &job->floor_ns);
 
-    if (job->limits->retention_ns > 0 && job->limits->retention_ns <= INT64_MAX)
-        job->floor_ns = max_i64(job->floor_ns, clk_wall_ns() - (int64_t)job->limits->retention_ns +
-                                                   FLOOR_MARGIN_S * (int64_t)NS_PER_S);
+    job->floor_ns = rewrite_job_floor(job);
     return err;
 }
 
@@ -80,7 +77,7 @@ static enum err find_bound(struct rewrite_job *job, const struct rewrite_readers
         }
     }
     if (bound_ns != INT64_MIN)
-        bound_ns = add_margin(floor_divide(bound_ns, width_ns) * width_ns, width_ns);
+        bound_ns = add_margin(floor_divide(bound_ns - 1, width_ns) * width_ns, width_ns);
     *ret_ns = bound_ns;
     return err;
 }
@@ -179,7 +176,7 @@ static void check_column(const struct rewrite_page *page, struct rewrite_job *jo
             continue;
         if (rewrite_page_refuses(field, row))
             rewrite_page_note_refusal(page, job, field, row);
-        else
+        else if (!job->request->replaces || field->found[row] != field->after[row])
             plan->present++;
     }
 }
@@ -191,9 +188,9 @@ static enum err check_page(struct rewrite_page *page, struct rewrite_job *job,
     enum err err = ERR_OK;
 
     if (!rewrite_request_is_in_place(request))
-        err = rewrite_page_look_up(page, job, REWRITE_FOUND);
+        err = rewrite_page_look_up(page, job, REWRITE_FOUND, 0);
     if (err == ERR_OK && may_merge)
-        err = rewrite_page_look_up(page, job, REWRITE_RIVAL);
+        err = rewrite_page_look_up(page, job, REWRITE_RIVAL, 0);
     for (uint32_t i = 0; i < page->field_count; i++)
         check_column(page, job, &page->fields[i], plan);
     for (const struct rewrite_run *run = page->runs; run < page->runs + page->run_count; run++) {
@@ -286,6 +283,7 @@ enum err rewrite_plan_make(struct rewrite_job *job, const struct rewrite_readers
         err = find_cutoff(job, MARK_UPLINK, &pruned_ns);
     if (err == ERR_OK && readers->has_uplinks && rewrite_request_is_in_place(job->request))
         check_centers(job, plan.oldest_ns, pruned_ns);
+    job->pruned_ns = pruned_ns;
     entry->from_ns = max_i64(entry->from_ns, min_i64(pruned_ns, plan.oldest_ns));
     if (err == ERR_OK)
         *ret_plan = plan;

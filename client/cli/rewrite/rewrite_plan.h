@@ -15,7 +15,7 @@
 struct rewrite_plan {
     uint64_t values;              /* What the rewrite changes. */
     int64_t oldest_ns, newest_ns; /* The times of those rows, if there are any. */
-    uint64_t present;             /* So many of the values are at their targets already. */
+    uint64_t present;             /* So many targets have an equal value, or one to be replaced. */
     uint64_t expiring;            /* The selected values before the lower bound. */
 };
 

@@ -200,10 +200,14 @@ static void tell_rollup(const struct rewrite_job *job, const struct statement_it
     cli_time_format(first_ns, time);
     TELL("rollup \"%s\" in \"%s\": up to %s from %s on", quote(table).text, quote(policy).text,
          plural_either(cells[REMOVED_ROWS].bits, "row changes", "rows change").text, time);
-    if (job->progress.entry.from_ns == request->rows.from_ns || first_ns <= request->rows.from_ns)
+    if (job->pruned_ns > first_ns)
+        TELL("pruning may have frozen some of those windows, which then stay as they are, like the "
+             "earlier ones: see SHOW FROZEN WINDOWS, and rewrite those times in the rollup");
+    else if (job->progress.entry.from_ns == request->rows.from_ns ||
+             first_ns <= request->rows.from_ns)
         return;
-    if (request->field_count > 0 || request->field != NULL || request->filter_count > 0 ||
-        first_ns > oldest_ns)
+    else if (request->field_count > 0 || request->field != NULL || request->filter_count > 0 ||
+             first_ns > oldest_ns)
         TELL("its earlier rows stay as they are; once their raw rows have expired, rewrite them "
              "there, with the rollup's own field names");
     else

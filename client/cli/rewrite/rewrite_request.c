@@ -246,10 +246,13 @@ int rewrite_request_check(struct rewrite_request *request)
     if (code == CLI_OK && request->new_table == NULL && request->tag_count > 0 &&
         request->field_count > 0 && !excludes_targets(request))
         return cli_usage("rewrite",
-                         "the selection includes rows that already have the new tags, so their "
-                         "fields could be converted twice: add --where '%s!=%s', or change the "
-                         "tags and the fields with one command each",
-                         tag->name, tag->value);
+                         "the selection would include the rows that get the new tags, so their "
+                         "fields could be converted twice: select the old value of tag \"%s\" with "
+                         "--where, or change the fields first, and the tags with a second command",
+                         tag->name);
+    if (code == CLI_OK && rewrite_request_is_in_place(request))
+        return cli_option_forbid("rewrite", "replace allow-duplicates ",
+                                 "a scale in place moves no rows");
     return code;
 }
 

@@ -45,7 +45,8 @@ struct rewrite_request {
     uint32_t filter_count;
     struct slice filter; /* The same for the shards (row_filter.h). */
 
-    const char *new_table;                           /* NULL if the table stays. */
+    bool replaces;         /* --replace. It is no part of what identifies the rewrite. */
+    const char *new_table; /* NULL if the table stays. */
     struct rewrite_tag tags[REWRITE_TAGS_MAX];       /* Sorted by name. */
     struct rewrite_field fields[REWRITE_FIELDS_MAX]; /* Sorted by name. */
     uint32_t tag_count, field_count;

@@ -109,9 +109,23 @@ def test_only_again_repeats_a_rewrite(db):
     must(rewrite(db, "--scale v=10 --again --where id=2"))
     must(rewrite(db, "--where id=2 --set-tag id=3"))
     write(db, "m,id=2 v=100 1", "m,id=2 v=5 2")
-    assert "has written 2 values under the old name" in rewrite(db, "--set-tag id=3 --where id=2").stderr
+    assert "the old name has 2 values" in rewrite(db, "--set-tag id=3 --where id=2").stderr
     must(rewrite(db, "--where id=2 --set-tag id=3 --again"))
     assert db.export() == ["m,id=1 v=10 1", "m,id=1 v=20 2", "m,id=3 v=100 1", "m,id=3 v=5 2"]
+
+
+def test_replace_lets_a_later_correction_under_the_old_name_win(db):
+    write(db, "m,id=7 v=2,w=2 1", "m,id=9 v=1,x=1 1")
+    must(rewrite(db, "--where id=7 --set-tag id=9 --replace"))
+    assert db.export() == ["m,id=9 v=2,w=2,x=1 1"]
+
+
+def test_a_row_that_is_read_in_pieces_moves_only_by_field(db):
+    write(db, *("m " + ",".join(f"f{n}={n}" for n in range(first, first + 700)) + " 1" for first in (0, 700)))
+    before = db.export()
+    assert "thousand fields" in rewrite(db, "--rename-table n").stderr and db.export() == before
+    must(rewrite(db, "--rename-table n --field f7"))
+    assert db.export("--table", "n") == ["n f7=7 1"]
 
 
 def test_a_condition_spares_the_rows_between_its_matches(db):

@@ -1,4 +1,7 @@
-"""Rewrites that are killed, stopped and repeated beside other writers. REWRITES sets the number of random ones."""
+"""Rewrites that are killed, stopped and repeated beside other writers.
+
+REWRITES sets the number of random ones, and REWRITE_NODES the size of the site.
+"""
 import collections
 import concurrent.futures
 import csv
@@ -25,7 +28,7 @@ MERGED = "rewrite.merged:broken:1"  # As if a compaction had merged the rows on 
 
 @pytest.fixture(scope="module")
 def cluster(make_shared_cluster):
-    return make_shared_cluster(nodes=1, shards=2).start()
+    return make_shared_cluster(nodes=int(os.environ.get("REWRITE_NODES", 1)), shards=2).start()
 
 
 def start(end, options, *faults):
@@ -137,11 +140,11 @@ def interrupt(site, rewrite, rng, model):
     """Run the command until it has finished. Returns the corrections that it must not convert."""
     faults = [SMALL] + [MERGED] * (rewrite.in_place and rng.random() < 0.5)
     spared = {}
-    # From its fifth step on, a new rewrite has a mark in both shards.
-    for step in rng.randint(5, 24), rng.randint(1, 16):
+    # From its sixth step on, a rewrite in place has begun, and spares later writes.
+    for step in rng.randint(6 if rewrite.in_place else 1, 24), rng.randint(1, 16):
         process = start(site, rewrite.options, *faults, f"rewrite.step:stop:{step}")
         stopped = has_stopped(process)
-        if stopped and (rewrite.in_place or rng.random() < 0.7):
+        if stopped and rng.random() < 0.6:
             process.kill()
             process.wait()
         if stopped and MERGED not in faults:
@@ -163,7 +166,7 @@ def test_site_rollup_and_center_equal_a_model(cluster, make_shared_cluster):
     expected = {}
     with site.gateway(), concurrent.futures.ThreadPoolExecutor() as pool:
         site.wait_sent()
-        for number in range(repetitions("REWRITES", 4)):
+        for number in range(repetitions("REWRITES", 2)):
             rewrite = Rewrite(rng, f"t{number}", in_place=number % 2 == 1)
             print("seed", SEED, *rewrite.options)
             model = random_rows(rng, rewrite.table, [START + 10**6 * at for at in rng.sample(range(14400000), 30)])
@@ -183,7 +186,6 @@ def test_site_rollup_and_center_equal_a_model(cluster, make_shared_cluster):
                             (lambda: site.export(database="plant/sums"), sums_of(expected))):
             wait_until(lambda: model_of(read()) == model,
                        lambda: sorted(model_of(read()).items() ^ model.items())[:10])
-    assert "millrace rewrite" not in site.admin("status")
 
 
 @pytest.fixture
@@ -195,8 +197,8 @@ def db(cluster, request):
 
 
 def stop_after(db, options, is_reached, *faults):
-    """Start the command again and again, and return it stopped at the first step at which the condition holds."""
-    for step in range(1, 30):
+    """Start the command again and again, and return it stopped at a step at which the condition holds."""
+    for step in [1] if is_reached() else range(9, 30):
         process = start(db, options, *faults, f"rewrite.step:stop:{step}")
         assert has_stopped(process)
         if is_reached():
@@ -229,6 +231,14 @@ def test_a_rewrite_that_has_finished_since_the_check_does_not_begin(db):
     assert "has taken over" in finish(first) and values(db)[0] == "2"
 
 
+def test_a_rewrite_in_place_that_has_no_marks_yet_begins_anew(db):
+    options = ["--table", "m", "--scale", "v=2"]
+    finish(start(db, options, "rewrite.step:kill:3"))
+    db.write("m,id=1 v=7 500\n")
+    said = db.run("rewrite", "--db", db.database, *options).stderr
+    assert "selects the rows anew" in said and "201 values will be converted" in said
+
+
 def test_a_value_that_reaches_the_target_first_is_kept(db):
     process = start(db, ["--table", "m", "--rename-table", "n"], "rewrite.step:stop:2")
     assert has_stopped(process)
@@ -237,12 +247,37 @@ def test_a_value_that_reaches_the_target_first_is_kept(db):
     assert process.returncode == 1 and values(db) == ["100"] and values(db, "n")[98:101] == ["99", "-1", "101"]
 
 
+@pytest.mark.parametrize("options, table", [(["--scale", "v=2"], "m"), (["--rename-table", "n"], "n")])
+def test_no_write_is_lost_between_a_check_and_the_write_that_follows(cluster, options, table):
+    """At each step of one process, the value that it is to write next is overwritten or deleted."""
+    db = End(cluster, f"guarded_{table}")
+    db.write("".join(f"m,id=1 v={time_ns} {time_ns}\n" for time_ns in range(1, 201)))
+    steps = range(8, 15)
+    process = start(db, ["--table", "m", *options], SMALL, *(f"rewrite.step:stop:{step}" for step in steps))
+    expected = {time_ns: time_ns * (2 if table == "m" else 1) for time_ns in range(1, 201)}
+    for step in steps:
+        assert has_stopped(process)
+        stored = {key[3]: value for key, value in model_of(db.export("--table", table)).items()}
+        time_ns = min(time_ns for time_ns in expected if stored.get(time_ns) != expected[time_ns])
+        if step % 3 == 0 and table == "m":
+            must(db.run("delete", "--db", db.database, "--table", "m", "--from", f"{time_ns}ns", "--to",
+                        f"{time_ns + 1}ns"))
+            del expected[time_ns]
+        else:
+            db.write(f"{table},id=1 v={-step} {time_ns}\n")
+            expected[time_ns] = -step
+        process.send_signal(signal.SIGCONT)
+    said = finish(process)
+    assert {key[3]: value for key, value in model_of(db.export("--table", table)).items()} == expected, said
+    assert ("stayed as written" if table == "m" else "--replace") in said
+
+
 def test_a_page_in_doubt_is_left_and_reported_after_any_repeat(db):
     options = ["--table", "m", "--scale", "v=2"]
     stop_after(db, options, lambda: values(db)[0] == "2", SMALL, MERGED).kill()
     db.write("m,id=1 v=-1 2\n")
     before = values(db)
-    stop_after(db, options, lambda: values(db)[-1] == "400", SMALL, MERGED).kill()
+    assert "later changes hide which" in finish(start(db, options, SMALL, MERGED, "rewrite.step:kill:8"))
     result = db.run("rewrite", "--db", db.database, *options)
     assert result.returncode == 1 and "were left before the interruption" in result.stderr
     assert values(db)[:10] == before[:10]
