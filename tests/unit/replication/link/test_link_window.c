@@ -7,7 +7,7 @@
 #include "replication/link/link_window.h"
 #include "storage/base/integers.h"
 
-enum { SENDERS_MAX = 4, PACKETS_MAX = 1 << 17, THIN = 32000, FAST = 10000000 };
+enum { SENDERS_MAX = 4, PACKETS_MAX = 1 << 17, THIN = 32000, MEDIUM = 1000000, FAST = 10000000 };
 
 static struct sender {
     struct link_window window;
@@ -135,7 +135,7 @@ Test(link_window, a_fast_link_is_full_within_a_few_milliseconds)
 
 Test(link_window, a_long_link_is_full_after_a_slow_start)
 {
-    connect_link(1, FAST / 10, 600);
+    connect_link(1, MEDIUM, 600);
     (void)run(10 * 600);
     cr_assert_geq(run(120000), 0.9);
     cr_assert_leq(longest_wait_ms, 3 * 600);
@@ -145,7 +145,7 @@ Test(link_window, a_route_that_gets_longer_is_not_taken_for_a_queue)
 {
     static const double trips_ms[] = {40, 60, 100, 300, 1000};
 
-    connect_link(1, FAST / 10, 1);
+    connect_link(1, MEDIUM, 1);
     for (size_t i = 0; i < sizeof trips_ms / sizeof *trips_ms; i++) {
         round_trip_ms = trips_ms[i];
         (void)run(LINK_WINDOW_PERIOD_MS + 10 * (uint64_t)round_trip_ms);
@@ -157,7 +157,7 @@ Test(link_window, a_link_that_gets_thinner_is_overrun_only_until_its_queue_has_d
 {
     struct link_window *window = &senders[0].window;
 
-    connect_link(1, FAST / 10, 1);
+    connect_link(1, MEDIUM, 1);
     (void)run(1500);
     cr_assert_not(link_window_is_overrun(window, window->sent - senders[0].acked));
     bytes_per_s = THIN;
