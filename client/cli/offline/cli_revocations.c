@@ -15,7 +15,9 @@
 #include "client/common/net/site_ca.h"
 #include "client/common/protocol/config_wire.h"
 #include "client/common/protocol/set_aside.h"
+#include "client/common/protocol/watermarks.h"
 #include "storage/base/clk.h"
+#include "storage/text/quote.h"
 
 /* The newest state of the site that is at hand. It may be a newer backup, or the data directory of
  * a node, which may have been set aside or may even be running. Two states are compared by their
@@ -278,6 +280,29 @@ static void print_gateways(const struct cli_state *state)
     bytes_fini(&names.text);
 }
 
+/* A gateway that reports no watermark knows no receipts either. */
+static void print_old_sites(const struct cli_state *state)
+{
+    const struct document *list =
+        documents_find(&state->documents, slice_from_text(WATERMARKS_DOCUMENT));
+    struct reader reader =
+        watermarks_open(list != NULL ? document_body(list) : (struct slice){"", 0});
+    struct cli_carry_names names = {0};
+    struct watermarks_source source;
+
+    while (watermarks_next_source(&reader, &source)) {
+        struct tag tag = {.value = slice_from_text("one without a tag")};
+
+        (void)watermarks_next_tag(&source.own.tags, &tag);
+        if (source.own.is_estimated && !source.own.is_closed)
+            cli_carry_add_name(&names, quote(tag.value).text);
+    }
+    print_names("warning: a gateway of release 0.14.0 overwrites the corrections that were made at "
+                "this center; before it starts, upgrade or stop the gateways of these sites",
+                &names);
+    bytes_fini(&names.text);
+}
+
 static void print_result(const struct job *job)
 {
     static const char *const effects[CLI_CARRY_EFFECTS] = {
@@ -330,8 +355,10 @@ enum err cli_revocations_apply(const struct cli_revocations *revocations, const 
                                   bytes_slice(&job.carry.entries));
     if (err == ERR_OK && has_meta && (had_credentials || job.carry.entries.size > 0))
         print_result(&job);
-    if (err == ERR_OK && has_meta)
+    if (err == ERR_OK && has_meta) {
         print_gateways(&job.state);
+        print_old_sites(&job.state);
+    }
     cli_carry_fini(&job.carry);
     cli_state_fini(&job.later.state);
     cli_state_fini(&job.state);

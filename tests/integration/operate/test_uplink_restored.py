@@ -5,7 +5,8 @@ import time
 import pytest
 
 from harness import millrace, must, wait_until
-from harness.uplink import Center, Site
+from harness.reporting_site import ReportingSite
+from harness.uplink import Center, Site, wait_watermark
 from harness.waiting import COMMAND_PAUSE
 
 HOUR = 3600 * 10**9
@@ -109,3 +110,19 @@ def test_a_center_without_a_receipt_gets_only_the_values_that_it_lacks(site, tmp
         wait_rows(site, expected)
         status = site.wait_status(lambda status: "1 hour differed" in status["notice"])
         assert not status["refused"] and site.center.rows_of(site.name) == sorted(expected)
+
+
+def test_a_restore_names_the_sites_whose_gateways_would_undo_corrections(make_cluster, tmp_path):
+    center, numbers = Center(make_cluster(nodes=1, shards=1, workers=1)), iter(range(1000))
+
+    def warning():
+        back_up(center, backup := tmp_path / str(next(numbers)))
+        done = millrace("restore", "--id", 1, "--cluster", "again", "--nodes", 1, backup, f"{backup}-restored")
+        return [line for line in done.stderr.splitlines() if "0.14.0" in line and line.endswith("these sites: old")]
+
+    with ReportingSite(center.cluster.nodes[0]) as old, ReportingSite(center.cluster.nodes[0]) as new:
+        old.claim("old")
+        new.claim("new")
+        new.send_watermark(1000)
+        wait_watermark(center, "site=new", 1)
+        wait_until(warning, "the restore does not name exactly the old site", pause_max=COMMAND_PAUSE)
