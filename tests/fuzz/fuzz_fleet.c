@@ -17,7 +17,7 @@ static void read_watermarks(struct slice bytes, const struct registry *registry)
     struct watermarks *index;
     struct bytes list = {0};
 
-    if (fleet_watermarks_start(&table, bytes, 1) != ERR_OK)
+    if (fleet_watermarks_start(&table, bytes, 77, 1) != ERR_OK)
         CHECK(table.count == 0);
     CHECK(fleet_watermarks_follow(&table, registry, &(struct schema_map){0}) == ERR_OK);
     fleet_watermarks_note(&table, &contact, 2, 1000);

@@ -7,7 +7,7 @@
 #include "storage/base/clk.h"
 #include "storage/base/integers.h"
 
-enum { IS_ESTIMATED = 1, IS_CLOSED = 2, FLAGS_END = 4 };
+enum { IS_ESTIMATED = 1, IS_CLOSED = 2, IS_IN_DOUBT = 4, FLAGS_END = 8 };
 
 /* ---- Items --------------------------------------------------------------------------------- */
 
@@ -41,8 +41,9 @@ void watermarks_put(const struct watermark *watermark, struct bytes *out)
 {
     bytes_put_slice(out, watermark->tags);
     bytes_put_varint(out, (uint64_t)watermark->time_ms);
-    bytes_put_u8(
-        out, (uint8_t)(watermark->is_estimated * IS_ESTIMATED | watermark->is_closed * IS_CLOSED));
+    bytes_put_u8(out, (uint8_t)(watermark->is_estimated * IS_ESTIMATED |
+                                watermark->is_closed * IS_CLOSED |
+                                watermark->is_in_doubt * IS_IN_DOUBT));
 }
 
 static struct watermark read_item(struct reader *reader, uint32_t tags_min, uint32_t tags_max)
@@ -57,7 +58,7 @@ static struct watermark read_item(struct reader *reader, uint32_t tags_min, uint
     reader->bad |= tags.bad || count < tags_min || count > tags_max ||
                    time_ms > WATERMARKS_MS_MAX || flags >= FLAGS_END;
     return (struct watermark){text, (int64_t)time_ms, (flags & IS_ESTIMATED) != 0,
-                              (flags & IS_CLOSED) != 0};
+                              (flags & IS_CLOSED) != 0, (flags & IS_IN_DOUBT) != 0};
 }
 
 bool watermarks_next(struct reader *reader, struct watermark *ret_watermark)
@@ -80,6 +81,12 @@ bool watermarks_are_valid(struct slice upstream)
 
 /* ---- Lists --------------------------------------------------------------------------------- */
 
+void watermarks_put_head(uint64_t installation, struct bytes *out)
+{
+    bytes_put_u8(out, WATERMARKS_VERSION);
+    bytes_put_u64(out, installation);
+}
+
 void watermarks_put_source(const struct watermarks_source *source, struct bytes *out)
 {
     bytes_put_u64(out, source->id);
@@ -94,7 +101,17 @@ struct reader watermarks_open(struct slice list)
 
     if (list.size > 0 && reader_u8(&reader) != WATERMARKS_VERSION)
         reader.bad = true;
+    if (list.size > 0)
+        (void)reader_u64(&reader);
     return reader;
+}
+
+bool watermarks_is_foreign(struct slice list, uint64_t installation)
+{
+    struct reader reader = reader_on(list.data, list.size);
+
+    (void)reader_u8(&reader);
+    return reader_u64(&reader) != installation;
 }
 
 bool watermarks_next_source(struct reader *reader, struct watermarks_source *ret_source)
@@ -156,6 +173,7 @@ static void put_entries(struct watermarks *index, const struct watermarks_source
         index->bytes.failed |= tags.failed;
         item.tags = bytes_text(&tags);
         item.time_ms = min_i64(item.time_ms, source->own.time_ms);
+        item.is_in_doubt = false;
         item.is_closed |= source->own.is_closed;
         put_entry(index, source->storage, &item);
     }
@@ -209,7 +227,7 @@ static void sort_entries(struct watermarks *index)
     qsort(index->slots, count, sizeof *index->slots, array_compare_u64);
 }
 
-enum err watermarks_new(struct slice list, struct watermarks **ret_index)
+static enum err new_index(struct slice list, bool is_in_doubt, struct watermarks **ret_index)
 {
     struct watermarks *index = calloc(1, sizeof *index);
     struct reader reader = watermarks_open(list);
@@ -218,8 +236,12 @@ enum err watermarks_new(struct slice list, struct watermarks **ret_index)
     if (index == NULL)
         return err_set(ERR_NO_MEMORY, "no memory for the watermarks of the sites");
     atomic_init(&index->references, 1);
-    while (watermarks_next_source(&reader, &source))
+    while (watermarks_next_source(&reader, &source)) {
+        if ((is_in_doubt || source.own.is_in_doubt) && !source.own.is_closed)
+            source.own.time_ms = 0;
+        source.own.is_in_doubt = false;
         put_entries(index, &source);
+    }
     index->entries = calloc((size_t)index->count + 1, sizeof *index->entries);
     index->slots = calloc((size_t)index->count + 1, sizeof *index->slots);
     if (reader.bad || index->bytes.failed || index->entries == NULL || index->slots == NULL) {
@@ -230,6 +252,17 @@ enum err watermarks_new(struct slice list, struct watermarks **ret_index)
     sort_entries(index);
     *ret_index = index;
     return ERR_OK;
+}
+
+enum err watermarks_new(struct slice list, struct watermarks **ret_index)
+{
+    return new_index(list, false, ret_index);
+}
+
+enum err watermarks_new_stored(struct slice list, uint64_t installation,
+                               struct watermarks **ret_index)
+{
+    return new_index(list, watermarks_is_foreign(list, installation), ret_index);
 }
 
 struct watermarks *watermarks_ref(struct watermarks *index)

@@ -11,6 +11,10 @@
  * series has each watermark whose tags it has. The watermark of a source that was dismissed is
  * *closed*: it ends only earlier values, because other writers may continue the series.
  *
+ * A center that was restored or recovered may have shards that are older than its stored list, as
+ * from the parts of a backup. The open watermarks of that list are then *in doubt*, and count as 0
+ * until their sites report again.
+ *
  * BYTES    See "Watermarks" in docs/internals/formats.md.
  * Memory   Decoded sources and items borrow from the bytes. An index has its own copy.
  * Thread   Any. An index is immutable, and counts its references atomically.
@@ -37,6 +41,7 @@ struct watermark {
     int64_t time_ms;   /* 0: no time is complete yet. */
     bool is_estimated; /* The site does not report it, so it follows from its contact and lag. */
     bool is_closed;
+    bool is_in_doubt; /* Never set in an index. */
 };
 
 /** The watermarks that one uplink (registry.h) has reported. */
@@ -57,10 +62,14 @@ bool watermarks_next(struct reader *reader, struct watermark *ret_watermark);
 /** Check a list of upstream items. */
 bool watermarks_are_valid(struct slice upstream);
 
-/** A *list* is empty, or WATERMARKS_VERSION as a u8 and then sources. */
+/** A *list* is empty, or has this head and then sources. `installation` changes when the
+ * center is restored or recovered. */
+void watermarks_put_head(uint64_t installation, struct bytes *out);
 void watermarks_put_source(const struct watermarks_source *source, struct bytes *out);
 /** Begin to read a list. Another version sets the reader's `bad`. */
 struct reader watermarks_open(struct slice list);
+/** Whether another installation has written the list. */
+bool watermarks_is_foreign(struct slice list, uint64_t installation);
 /** Like watermarks_next(). */
 bool watermarks_next_source(struct reader *reader, struct watermarks_source *ret_source);
 
@@ -76,6 +85,9 @@ struct watermarks_entry {
 /** Index a list, with one reference. Several uplinks with the same tags get their earliest time.
  * Errors: ERR_INVALID, ERR_NO_MEMORY. */
 MUST_CHECK enum err watermarks_new(struct slice list, struct watermarks **ret_index);
+/** The same for a stored list, which is in doubt if it is foreign. */
+MUST_CHECK enum err watermarks_new_stored(struct slice list, uint64_t installation,
+                                          struct watermarks **ret_index);
 /** Both allow NULL. */
 struct watermarks *watermarks_ref(struct watermarks *index);
 void watermarks_unref(struct watermarks *index);

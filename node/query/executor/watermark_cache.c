@@ -6,6 +6,7 @@
 #include "client/common/protocol/level.h"
 #include "client/common/protocol/service_call.h"
 #include "node/cluster/meta/meta.h"
+#include "node/cluster/meta/meta_registry.h"
 #include "node/cluster/routing/router.h"
 #include "node/worker/worker.h"
 #include "storage/base/clk.h"
@@ -80,7 +81,8 @@ enum err watermark_cache_get(struct watermark_cache *cache, struct worker *worke
     if (cache->is_in_flight && clk_now_ns() - cache->requested_ns < LEADER_WAIT_MS * NS_PER_MS)
         return ERR_END;
     if (cache->index == NULL && stored != NULL)
-        err = watermarks_new(document_body(stored), &cache->index);
+        err = watermarks_new_stored(document_body(stored),
+                                    meta_registry_lineage(worker->node->meta), &cache->index);
     *ret_index = watermarks_ref(cache->index);
     return err;
 }

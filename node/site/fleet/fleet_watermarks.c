@@ -14,7 +14,7 @@ struct fleet_watermark {
     uint64_t nonce;                       /* That of its source's latest claim. */
     int64_t time_ms, stored_time_ms;
     uint64_t heard_ms; /* The steady time of its last contact. */
-    bool is_estimated, is_closed;
+    bool is_estimated, is_closed, is_in_doubt;
     bool is_active, is_obsolete; /* For fleet_watermarks_follow(). */
 };
 
@@ -46,7 +46,7 @@ static struct watermarks_source source_of(const struct fleet_watermark *row)
     return (struct watermarks_source){
         row->id,
         bytes_text(&row->storage),
-        {bytes_text(&row->tags), row->time_ms, row->is_estimated, row->is_closed},
+        {bytes_text(&row->tags), row->time_ms, row->is_estimated, row->is_closed, row->is_in_doubt},
         bytes_text(&row->upstream)};
 }
 
@@ -85,7 +85,8 @@ static enum err append_watermark(struct fleet_watermarks *table,
                                   .time_ms = source->own.time_ms,
                                   .stored_time_ms = source->own.time_ms,
                                   .is_estimated = source->own.is_estimated,
-                                  .is_closed = source->own.is_closed};
+                                  .is_closed = source->own.is_closed,
+                                  .is_in_doubt = source->own.is_in_doubt};
 
     bytes_put(&row.storage, source->storage.data, source->storage.size);
     bytes_put(&row.tags, source->own.tags.data, source->own.tags.size);
@@ -101,7 +102,8 @@ static enum err append_watermark(struct fleet_watermarks *table,
 
 /* ---- Lists --------------------------------------------------------------------------------- */
 
-enum err fleet_watermarks_start(struct fleet_watermarks *table, struct slice list, uint64_t now_ms)
+enum err fleet_watermarks_start(struct fleet_watermarks *table, struct slice list,
+                                uint64_t installation, uint64_t now_ms)
 {
     struct reader reader = watermarks_open(list);
     struct watermarks_source source;
@@ -110,6 +112,7 @@ enum err fleet_watermarks_start(struct fleet_watermarks *table, struct slice lis
     fleet_watermarks_fini(table);
     while (err == ERR_OK && watermarks_next_source(&reader, &source)) {
         reader.bad = table->count > 0 && source.id <= table->rows[table->count - 1].id;
+        source.own.is_in_doubt |= watermarks_is_foreign(list, installation);
         err = append_watermark(table, &source);
     }
     if (reader.bad)
@@ -117,6 +120,7 @@ enum err fleet_watermarks_start(struct fleet_watermarks *table, struct slice lis
     if (err != ERR_OK)
         fleet_watermarks_fini(table);
     table->stored_ms = now_ms;
+    table->installation = installation;
     return err;
 }
 
@@ -128,7 +132,7 @@ void fleet_watermarks_put(const struct fleet_watermarks *table, struct slice sto
 
     for (uint32_t i = 0; i < table->count; i++)
         reserved += NUMBERS_SIZE_MAX + table->rows[i].storage.size + table->rows[i].tags.size;
-    bytes_put_u8(out, WATERMARKS_VERSION);
+    watermarks_put_head(table->installation, out);
     for (uint32_t i = 0; i < table->count; i++) {
         struct watermarks_source source = source_of(&table->rows[i]);
         size_t size = NUMBERS_SIZE_MAX + source.storage.size + source.own.tags.size;
@@ -189,6 +193,7 @@ static void inherit(const struct fleet_watermarks *table, uint32_t count,
             continue;
         source->own.time_ms = row->time_ms;
         source->own.is_estimated = row->is_estimated;
+        source->own.is_in_doubt = row->is_in_doubt;
         source->upstream = bytes_text(&row->upstream);
     }
 }
@@ -310,6 +315,8 @@ void fleet_watermarks_note(struct fleet_watermarks *table, const struct fleet_co
 
         row->time_ms = max_i64(row->time_ms, time_ms - behind_s * 1000);
         row->is_estimated = true;
+        table->has_changed |= row->is_in_doubt;
+        row->is_in_doubt = false;
     }
     if (contact->progress.size == 0 ||
         fleet_wire_get_progress(contact->progress, &progress) != ERR_OK)
@@ -317,6 +324,10 @@ void fleet_watermarks_note(struct fleet_watermarks *table, const struct fleet_co
     /* Without its upstream watermarks, a later time would also apply to the sites behind it. */
     if (progress.watermark_ms != 0 && !set_upstream(table, row, progress.upstream))
         return;
+    if (row->is_in_doubt && progress.watermark_ms != 0) {
+        row->time_ms = 0;
+        row->is_in_doubt = false;
+    }
     table->has_changed |= row->is_estimated || (row->time_ms == 0 && progress.watermark_ms != 0);
     row->time_ms =
         max_i64(row->is_estimated ? 0 : row->time_ms, min_i64(progress.watermark_ms, time_ms));

@@ -5,6 +5,7 @@
  * active, and removed once another source has its tag, which then starts from its time.
  *
  * TIMES    A reported watermark never goes back, since a range that is sent again is still there.
+ *          Only one that is in doubt is replaced by whatever its site reports next.
  *          It never passes the center's own time, so a clock that is ahead hides no outage. A
  *          gateway that reports none gets an estimate: its last contact, less its lag.
  * WEAR     The table is stored when a row comes or goes, when a site has stopped reporting, and
@@ -33,6 +34,7 @@ struct fleet_watermarks {
     size_t upstream_size; /* That of all rows. */
     bool has_changed;     /* Rows have come or gone since the table was stored. */
     uint64_t stored_ms;
+    uint64_t installation; /* The center's. */
 };
 
 void fleet_watermarks_fini(struct fleet_watermarks *table);
@@ -40,7 +42,7 @@ void fleet_watermarks_fini(struct fleet_watermarks *table);
 /** Replace the table with a stored list, which may be empty. Call fleet_watermarks_follow() next.
  * After ERR_CORRUPT or ERR_NO_MEMORY, the table is empty. */
 MUST_CHECK enum err fleet_watermarks_start(struct fleet_watermarks *table, struct slice list,
-                                           uint64_t now_ms);
+                                           uint64_t installation, uint64_t now_ms);
 
 /** Add, close and remove rows, after the registry or the databases may have changed. After
  * ERR_NO_MEMORY, some rows are missing. */

@@ -6,7 +6,7 @@ import pytest
 
 from harness import millrace, must, wait_until
 from harness.reporting_site import ReportingSite
-from harness.uplink import Center, Site, wait_watermark
+from harness.uplink import Center, Site, wait_watermark, watermarks
 from harness.waiting import COMMAND_PAUSE
 
 HOUR = 3600 * 10**9
@@ -126,3 +126,17 @@ def test_a_restore_names_the_sites_whose_gateways_would_undo_corrections(make_cl
         new.send_watermark(1000)
         wait_watermark(center, "site=new", 1)
         wait_until(warning, "the restore does not name exactly the old site", pause_max=COMMAND_PAUSE)
+
+
+def test_a_restored_center_has_no_watermark_for_a_site_until_that_returns(site, tmp_path):
+    """Its shards may come from older parts of a backup than its stored watermarks."""
+    center, tags = site.center, f"site={site.name}"
+    site.write("\n".join(rows("oven", 1, 1)))
+    with site.gateway():
+        before = wait_watermark(center, tags, DAY)
+    wait_until(lambda: b"site/watermarks" in (center.cluster.nodes[0].dir / "meta.mrc").read_bytes(), "none is stored")
+    back_up(center, tmp_path / "backup")
+    restore(center, tmp_path / "backup")
+    assert wait_until(lambda: watermarks(center).get(tags), "it is not listed")["watermark"] is None
+    with site.gateway():
+        wait_watermark(center, tags, before)

@@ -52,7 +52,7 @@ Test(uplink_watermark, those_of_its_own_sites_wait_until_their_late_rows_are_sen
     struct tag tag;
 
     watermarks_put_tag((struct tag){slice_from_text("site"), slice_from_text("a")}, &tags);
-    bytes_put_u8(&list, WATERMARKS_VERSION);
+    watermarks_put_head(1, &list);
     watermarks_put_source(
         &(struct watermarks_source){
             1, slice_from_text("fleet"), {bytes_text(&tags), .time_ms = 4000}, {"", 0}},

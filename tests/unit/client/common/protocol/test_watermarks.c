@@ -42,7 +42,7 @@ Test(watermarks, the_golden_list_is_written_as_it_is_read)
     struct watermarks *index;
     struct bytes out = {0};
 
-    bytes_put_u8(&out, WATERMARKS_VERSION);
+    watermarks_put_head(77, &out);
     while (watermarks_next_source(&reader, &source))
         watermarks_put_source(&source, &out);
     cr_assert(!reader.bad && slice_equal(bytes_text(&out), list));
@@ -70,4 +70,16 @@ Test(watermarks, a_series_has_the_earliest_of_those_whose_tags_it_has)
     cr_assert_eq(limit_ms(index, "fleet", "north", "site_", "c", 1000), 9000, "it is closed");
     cr_assert_eq(limit_ms(NULL, "fleet", "north", "id", "1", 0), -1);
     watermarks_unref(index);
+}
+
+Test(watermarks, those_that_another_installation_has_stored_let_nothing_hold)
+{
+    for (uint64_t installation = 77; installation <= 78; installation++) {
+        struct watermarks *index;
+
+        cr_assert_eq(watermarks_new_stored(golden(), installation, &index), ERR_OK);
+        cr_assert_eq(limit_ms(index, "fleet", "north", "site_", "a", 0),
+                     installation == 77 ? 4000 : 0);
+        watermarks_unref(index);
+    }
 }

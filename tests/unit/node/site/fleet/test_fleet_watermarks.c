@@ -88,7 +88,7 @@ Test(fleet_watermarks, it_is_stored_when_a_site_stops_and_otherwise_hourly)
         }
     }
     cr_assert_eq(count, 4);
-    cr_assert_eq(fleet_watermarks_start(&marks, bytes_text(&record), now_ms), ERR_OK);
+    cr_assert_eq(fleet_watermarks_start(&marks, bytes_text(&record), 0, now_ms), ERR_OK);
     follow_sources();
     cr_assert_eq(only_watermark().time_ms, (2 * HOUR_S + 29) * 1000);
 }
@@ -110,4 +110,19 @@ Test(fleet_watermarks, a_dismissed_source_is_closed_until_another_one_has_its_ta
     follow_sources();
     report(2, 0, 9000);
     cr_assert(!only_watermark().is_closed && only_watermark().time_ms == 5000);
+}
+
+Test(fleet_watermarks, after_a_restore_it_is_in_doubt_until_its_site_reports_even_an_earlier_one)
+{
+    begin();
+    report(1, 5000, 5000);
+    for (int failover = 0; failover < 2; failover++) {
+        (void)only_watermark();
+        cr_assert_eq(fleet_watermarks_start(&marks, bytes_text(&record), 2, now_ms), ERR_OK);
+        follow_sources();
+        report(1, -START_MS, 9000);
+        cr_assert(only_watermark().is_in_doubt && only_watermark().time_ms == 5000);
+    }
+    report(1, 3000, 9000);
+    cr_assert(!only_watermark().is_in_doubt && only_watermark().time_ms == 3000);
 }
