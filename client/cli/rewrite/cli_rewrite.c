@@ -440,7 +440,7 @@ static int choose_step(struct rewrite_command *command)
 {
     struct rewrite_job *job = &command->job;
     const struct rewrite_entry *unfinished = &job->records.progress.entry;
-    struct rewrite_entry earlier;
+    struct rewrite_entry earlier = {0};
     enum err err = rewrite_job_open(job);
     bool is_new;
 

@@ -78,7 +78,7 @@ static double multiply_add(double value, double factor, double offset)
 /* Scale a float that stands for a decimal with few digits as that decimal. False: it is none. */
 static bool scale_decimal(const struct rewrite_scale *scale, double value, double *ret_result)
 {
-    const double unit = 1e6, limit = (double)(FIELD_FIT_WHOLE_MAX / 2);
+    const double unit = 1e6, limit = (double)FIELD_FIT_WHOLE_MAX / 2;
     double digits, product, offset = (double)scale->whole_offset * unit;
 
     if (fabs(value) > 1e9 || (double)scale->divisor * unit > limit || fabs(offset) > limit)

@@ -385,6 +385,42 @@ Test(shard, calls_a_block_absent_only_if_it_still_leads_and_has_not_forgotten_th
     close_shard();
 }
 
+/* Whether the shard proposes a guarded row of the table "m", or skips it. */
+static bool passes_guard(const char *host, int64_t time_ns, uint64_t since, uint64_t index)
+{
+    struct entries_value value = {"m", host, time_ns, "f", FIELD_FLOAT, .bits = 2};
+    struct request *request = write_with(entries_block(&(struct entries_from){0}, &value, 1),
+                                         ENTRY_GUARDED, (struct leader_time){.ms = since});
+    bool passes = request->done == 0;
+
+    if (passes)
+        apply_to(index);
+    cr_assert_eq(request->write.duplicate, !passes);
+    expect_end(request, ERR_OK);
+    return passes;
+}
+
+Test(shard, skips_a_guarded_block_only_if_one_of_its_rows_was_written_later)
+{
+    const struct entries_value values[] = {{"m", "a", 10, "g", FIELD_FLOAT, .bits = 1},
+                                           {"m", "a", 30, "g", FIELD_FLOAT, .bits = 1},
+                                           {"m", "b", 20, "g", FIELD_FLOAT, .bits = 1}};
+    struct request *other;
+
+    open_shard();
+    other = write_entry(entries_mixed_block(&(struct entries_from){0}, values, 3));
+    cr_assert(!passes_guard("a", 30, 0, 2), "the other block is proposed");
+    apply_to(1);
+    expect_end(other, ERR_OK);
+    cr_assert(!passes_guard("b", 20, 0, 2), "the other block is applied");
+    cr_assert(!passes_guard("c", 20, 2, 2), "the log has not reached that index");
+    cr_assert(passes_guard("a", 20, 0, 2));
+    cr_assert(!passes_guard("a", 20, 0, 3), "it is a second copy");
+    cr_assert(passes_guard("c", 10, 0, 3));
+    cr_assert(passes_guard("a", 30, 1, 4));
+    close_shard();
+}
+
 static unsigned type_of_field(const char *field)
 {
     char key[256];
