@@ -20,8 +20,8 @@ MUST_CHECK enum err meta_registry_apply(struct meta *meta, uint64_t index, const
 /** Bring the metrics about sources up to date. */
 void meta_registry_tick(struct meta *meta, uint64_t now_ms);
 
-/** Return an ID that changes when the site is restored or recovered. Unlike the site's own ID, it is
- * known before the first site map. */
-uint64_t meta_registry_lineage(const struct meta *meta);
+/** Return an ID that changes when the site is restored or recovered. Unlike the site's own ID, it
+ * is known before the first site map. */
+uint64_t meta_registry_history(const struct meta *meta);
 
 #endif

@@ -82,7 +82,7 @@ enum err watermark_cache_get(struct watermark_cache *cache, struct worker *worke
         return ERR_END;
     if (cache->index == NULL && stored != NULL)
         err = watermarks_new_stored(document_body(stored),
-                                    meta_registry_lineage(worker->node->meta), &cache->index);
+                                    meta_registry_history(worker->node->meta), &cache->index);
     *ret_index = watermarks_ref(cache->index);
     return err;
 }
