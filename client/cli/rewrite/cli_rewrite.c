@@ -114,14 +114,10 @@ static enum err tell_unconverted(struct rewrite_job *job)
 {
     struct changes_range range = rewrite_job_range(job, 0);
     int64_t after_ns = job->progress.newest_ns + (job->progress.newest_ns < INT64_MAX);
-    uint64_t later = 0, within = 0;
+    uint64_t later = 0, within = job->late_values + job->unmoved;
     enum err err = rewrite_job_count(
         job, rewrite_job_count_query(job, max_i64(range.from_ns, after_ns), range.to_ns), &later);
 
-    if (err == ERR_OK && job->request->filter.size == 0) /* Converted values may not match it. */
-        err =
-            rewrite_job_count(job, rewrite_job_count_query(job, range.from_ns, after_ns), &within);
-    within = within - min_u64(within, job->values) + job->late_values;
     if (within > 0)
         cli_error("rewrite", 0,
                   "at least %s written among the converted ones since the rewrite began, before "

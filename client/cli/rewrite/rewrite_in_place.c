@@ -1,5 +1,7 @@
 #include "client/cli/rewrite/rewrite_in_place.h"
 
+#include <stdlib.h>
+
 #include "client/cli/common/cli_progress.h"
 #include "client/cli/rewrite/rewrite_write.h"
 #include "storage/base/integers.h"
@@ -9,7 +11,8 @@ struct conversion {
     struct rewrite_job *job;
     struct rewrite_page page;
     struct changes_range range;
-    uint64_t refused; /* How many of the job's refusals are counted in a cursor. */
+    uint64_t unchanged; /* How many values the scale leaves as they are, such as zeros. */
+    uint64_t refused;   /* How many of the job's refusals are counted in a cursor. */
 };
 
 /* ---- Digests ------------------------------------------------------------------------------- */
@@ -80,6 +83,8 @@ static enum err write_unchanged(struct conversion *conversion)
                 rewrite_page_note_refusal(page, conversion->job, field, row);
             else if (field->after[row] != field->before[row])
                 field->cells[row] |= REWRITE_WRITE;
+            else
+                conversion->unchanged++;
         }
     }
     return err == ERR_OK ? rewrite_write(page, conversion->job) : err;
@@ -180,6 +185,30 @@ static enum err convert_shard(struct conversion *conversion, uint32_t shard)
     return err == ERR_OK ? rewrite_job_save_cursor(job, shard) : err;
 }
 
+/* Find a lower bound of the new rows among the converted ones. Counting only what is stored after
+ * the marks spares the shards a merge with the old values. */
+static enum err count_inserted(struct conversion *conversion)
+{
+    struct rewrite_job *job = conversion->job;
+    int64_t newest_ns = job->progress.newest_ns;
+    struct query *query = rewrite_job_count_query(job, rewrite_job_range(job, 0).from_ns,
+                                                  newest_ns + (newest_ns < INT64_MAX));
+    uint64_t count = 0,
+             written = job->progress.values - min_u64(job->progress.values, conversion->unchanged);
+    enum err err = query != NULL ? ERR_OK : ERR_NO_MEMORY;
+
+    for (uint32_t shard = 0; shard < job->shards && err == ERR_OK; shard++) {
+        if ((err = rewrite_job_enter(job, shard)) != ERR_OK)
+            break;
+        query->page.shard = shard;
+        query->changes.since = job->mark.mark.ranges[0].upto;
+        err = rewrite_job_add_count(job, query, &count);
+    }
+    free(query);
+    job->unmoved = count - min_u64(count, written);
+    return err;
+}
+
 static enum err reach_stage(struct rewrite_job *job, enum rewrite_stage stage)
 {
     job->progress.stage = (uint8_t)stage;
@@ -196,6 +225,9 @@ enum err rewrite_in_place(struct rewrite_job *job)
     if (err == ERR_OK && job->progress.stage == REWRITE_MARKED) {
         for (uint32_t shard = 0; shard < job->shards && err == ERR_OK; shard++)
             err = convert_shard(&conversion, shard);
+        /* Converted values may not match a condition. */
+        if (err == ERR_OK && job->request->filter.size == 0)
+            err = count_inserted(&conversion);
         if (err == ERR_OK)
             err = reach_stage(job, REWRITE_CONVERTED);
     }

@@ -55,7 +55,7 @@ struct rewrite_job {
 
     uint64_t values;      /* How many this process has moved or converted. */
     uint64_t late_values; /* How many it has found to be written since it began. */
-    uint64_t unmoved;     /* How many have arrived after its last pass. */
+    uint64_t unmoved;     /* How many more have arrived, which it has not read. */
     uint64_t refused;     /* How many it has left, because they would not fit or replace another. */
     struct bytes why;     /* Owned: a sentence about the first of those. */
     bool is_unsettled; /* Some rows were overwritten in every pass, and are still to be deleted. */

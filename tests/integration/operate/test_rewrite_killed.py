@@ -218,10 +218,11 @@ def test_a_second_process_takes_over_and_another_rewrite_waits(db):
     first = stop_after(db, options, lambda: values(db)[0] == "2", SMALL, MERGED)
     other = db.run("rewrite", "--db", db.database, "--table", "m", "--set-tag", "id=2")
     assert other.returncode == 1 and f"--db {db.database} --table m --scale v=2" in other.stderr
-    db.write("m,id=1 v=7 500\n")
-    assert "a device still writes" in db.run("rewrite", "--db", db.database, *options).stderr
+    db.write("m,id=1 v=7 500\nm,id=1 v=9 0\n")
+    said = db.run("rewrite", "--db", db.database, *options).stderr
+    assert "a device still writes" in said and "at least 1 value was written among" in said
     assert "has taken over" in finish(first) and first.returncode == 1
-    assert values(db) == [str(2 * value) for value in range(1, 201)] + ["7"]
+    assert values(db) == ["9"] + [str(2 * value) for value in range(1, 201)] + ["7"]
 
 
 def test_a_rewrite_that_has_finished_since_the_check_does_not_begin(db):
