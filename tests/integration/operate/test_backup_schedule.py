@@ -22,11 +22,10 @@ USER = 1234
 ROWS = "".join(f"tank,id=t{i % 10} level={i},volume={i}i {1_700_000_000 + i}000000000\n" for i in range(1000))
 
 
-def example(node, words, paths, without=None):
+def example(node, words, paths):
     """Run the example on the manual's page that has these words, with other paths. Returns its output."""
     page = (ROOT / "docs/operate/backup.md").read_text()
     code, = (code for code in re.findall(r"^ *```sh\n(.*?)^ *```$", page, re.DOTALL | re.MULTILINE) if words in code)
-    code = "".join(line for line in code.splitlines(True) if not without or without not in line)
     for path, own in {"sudo ": "", "/var/lib/millrace": node.dir, **paths}.items():
         code = code.replace(path, str(own))
     return must(run("bash", "-euc", code, cwd=node.cluster.dir, environment={
@@ -106,7 +105,7 @@ def test_a_managed_site_is_backed_up_by_one_command_and_restored(tmp_path):
         site_key = shutil.copy(node.dir / "keys/site.key", tmp_path)
 
     with ManagedSite(tmp_path / "restored", name="plant-7b") as restored:
-        example(restored.nodes[0], "millrace restore", {"/mnt/monday": folder / "latest"}, without="millrace init")
+        example(restored.nodes[0], "millrace restore --id 1", {"/mnt/monday": folder / "latest", "1,2,3,4,5": 1})
         node = restored.found(site_key)
         assert restored.ca.read_text() == ca and "leaver" not in restored.admin("role", "list")
         assert rows == wait_success(lambda: millrace("export", "--db", "plant", "--node", f"127.0.0.1:{node.native}",

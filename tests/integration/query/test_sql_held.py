@@ -271,12 +271,18 @@ def test_consumption_recipe_tells_a_false_zero_from_a_reset(attach):
     """Each meter has readings before the day and within it, and has consumed 4."""
     meters = [([], [50000, 50001, 0, 50003, 50004]), ([], [50000, 0, MARKER, 0, 0, 49999.5, 50004]),
               ([50000, 0], [50003, 50004]), ([50000, MARKER], [50004]), ([50000], [50001, 0, 2, 3]),
-              ([50000], [50001, 50001, 3, 0])]
+              ([50000], [50001, 50001, 3, 3])]
     sql = attach("meter", *(({"device": str(number), "phase": "L1"}, MIDNIGHT + 60 * minute,
                              {"energy": value if value is MARKER else float(value)})
                             for number, (before, within) in enumerate(meters)
                             for minute, value in enumerate(before + within, -len(before))))
     assert [row[2] for row in sql(recipe("Consumption from a counter"))] == [4] * len(meters)
+
+
+def test_consumption_recipe_refuses_a_fall_right_after_a_restart(attach):
+    sql = attach("meter", *(({"device": "p1"}, MIDNIGHT + 60 * minute, {"energy": float(value)})
+                            for minute, value in enumerate([50000, 50001, 50001, 3, 0])))
+    assert "cannot tell if the change from 50001 to 3" in sql.error(recipe("Consumption from a counter"))
 
 
 # ---- Buckets ----
