@@ -17,7 +17,7 @@ static enum err parse(const char *to, const char *token)
     if (err == ERR_OK) {
         cr_assert_str_eq(uplink.name, "hq");
         cr_assert_str_eq(uplink.secret, "secrets/uplink-hq");
-        cr_assert_eq(uplink.keys.deletes, UPLINK_DELETES_NONE);
+        cr_assert_eq(uplink.keys.deletes, UPLINK_DELETES_EXCEPT_PRUNING);
     }
     yaml_config_free(yaml);
     return err;
