@@ -159,7 +159,9 @@ static enum err move_shard(struct rewrite_job *job, uint32_t shard)
     for (uint32_t number = 0; number < MOVE_PASSES_MAX && err == ERR_OK; number++) {
         struct move_pass pass = {
             .job = job,
-            .deletion = {job, shard, number < 6 ? (uint32_t)MOVE_SPAN_ROWS >> 3 * number : 1}};
+            .deletion = {.job = job,
+                         .shard = shard,
+                         .span_rows = number < 6 ? (uint32_t)MOVE_SPAN_ROWS >> 3 * number : 1}};
 
         job->refused = refused; /* The rows that an earlier pass has refused are read again. */
         err = run_pass(&pass, reads_all);
