@@ -24,7 +24,7 @@ jobs:
         image: ["debian:12"]
         stages: >-
           ${{ fromJSON(github.event_name == 'schedule'
-          && '["sanitizers", "search", "platforms", "deploy"]'
+          && '["sanitizers", "search", "platforms", "deploy", "stock"]'
           || '["all"]') }}
         include:
           - {image: "debian:13", stages: quick}
@@ -66,7 +66,7 @@ jobs:
       - run: tests/support/install_deps.sh package test
       - run: cmake --preset release && cmake --build --preset release --target programs
       - run: tests/support/old_release.sh
-      - run: tests/support/repeat.py --rounds 5 tests/integration -m "not sweep" -n 4 | tee "$GITHUB_STEP_SUMMARY"
+      - run: tests/support/repeat.py --rounds 5 tests/integration -m "not sweep and not stock" -n 4 | tee "$GITHUB_STEP_SUMMARY"
         shell: bash # With pipefail.
       - if: failure()
         uses: actions/upload-artifact@v4

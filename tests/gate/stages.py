@@ -33,7 +33,7 @@ SOURCES = STYLE_OF_SOURCES + LINT
 QUICK_FILES = [f"tests/integration/{name}.py" for name in (
     "concepts/test_crashes", "query/test_influxql_topics", "start/test_first_steps", "write/test_writes")]
 PREVIOUS_RELEASE = Step(f"release-{releases.PREVIOUS}", "tests/support/old_release.sh", purposes="test")
-OWN = "not sweep"  # These need no programs of other projects.
+OWN = "not sweep and not stock"  # These need no programs of other projects.
 IN_GATE = f"{OWN} and not extra"
 FOR_GATE = "test agents guest browser arrow lint"
 
@@ -168,7 +168,7 @@ FOR_CLIENTS = "test agents arrow browser clients devices guest prometheus python
 BROWSER_FILES = [f"tests/clients/test_{name}.py" for name in (
     "wall_display", "dashboards", "web_ui", "web_alarms", "web_alarm_cases", "web_charts", "web_drawing",
     "web_states", "web_webhooks")]
-CLIENTS = clusters("clients", "checked", "tests/clients", "", purposes=FOR_CLIENTS)
+CLIENTS = clusters("clients", "checked", "tests/clients", "not stock", purposes=FOR_CLIENTS)
 BROWSER = clusters("browser", "checked", " ".join(BROWSER_FILES), "sweep", purposes="test browser", wants=())
 OTHER_CLIENTS = clusters("other-clients", "checked", " --ignore ".join(["tests/clients", *BROWSER_FILES]),
                          "sweep", purposes=FOR_CLIENTS)
@@ -187,6 +187,11 @@ KUBERNETES = isolated(
     purposes="kubernetes")
 SOAK = isolated("soak", f"tests/soak/run --junit-xml {report('soak')}", PACKAGES, PREVIOUS_RELEASE,
                 purposes="fleet soak", timeout=2 * 3600)
+
+# ---- The sweep stock ----
+
+DEFAULTS = pytest("stock-defaults", "checked", "tests/clients tests/integration tests/sitesim -m stock",
+                  jobs=3 * CORES + 2, purposes=FOR_CLIENTS)
 
 # ---- Coverage ----
 
@@ -237,6 +242,8 @@ SWEEPS: dict[str, list[Stage]] = {
         ("the web UI in Chromium", [BROWSER]),
         ("the stage crowd", [CROWD]),
         ("the stage soak", [SOAK])],
+    "stock": [
+        ("other programs with their default settings", [DEFAULTS])],
 }
 
 STAGES: dict[str, Stage] = {
