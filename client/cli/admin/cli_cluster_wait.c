@@ -24,7 +24,8 @@ enum {
     POLL_MS_MIN = 50,
     POLL_MS_MAX = 1000,
     REQUEST_TIMEOUT_MS = 3000,
-    SEEDS_MAX = 8,
+    SEEDS_MAX = 16,
+    SEEDS_SIZE = SEEDS_MAX * (SITE_HOST_MAX + sizeof ",[]:65535"),
     REASON_SIZE = 512,
     /* The time between lines of progress, if the reason has changed and if it has not. */
     NEWS_MS = 1000,
@@ -66,25 +67,36 @@ static enum poll failed(struct waiter *waiter, enum millrace_code code)
 
 /* ---- Connecting ------------------------------------------------------------------------------ */
 
+/* A node that was removed or is cut off reports all others as down, so those count too, but
+ * come last. Returns whether there is any. */
+static bool list_members(const json_t *site, char ret_seeds[SEEDS_SIZE])
+{
+    static const char *const states[] = {"active", "down"};
+    size_t at, used = 0, count = 0;
+    const json_t *node;
+
+    for (size_t state = 0; state < sizeof states / sizeof *states; state++) {
+        json_array_foreach(json_object_get(site, "nodes"), at, node)
+        {
+            const char *host = cli_json_string(node, "host");
+
+            if (strcmp(cli_json_string(node, "state"), states[state]) == 0 && count++ < SEEDS_MAX)
+                used += (size_t)snprintf(ret_seeds + used, SEEDS_SIZE - used,
+                                         strchr(host, ':') ? "%s[%.63s]:%u" : "%s%.63s:%u",
+                                         used > 0 ? "," : "", host,
+                                         (unsigned)(uint16_t)cli_json_integer(node, "native_port"));
+        }
+    }
+    return used > 0;
+}
+
 static enum poll reconnect(struct waiter *waiter)
 {
     struct millrace_options options = waiter->given;
-    char seeds[SEEDS_MAX * (SITE_HOST_MAX + sizeof ",[]:65535")];
-    size_t at, used = 0, count = 0;
+    char seeds[SEEDS_SIZE];
     enum millrace_code code;
-    const json_t *node;
 
-    json_array_foreach(json_object_get(waiter->site, "nodes"), at, node)
-    {
-        const char *host = cli_json_string(node, "host");
-
-        if (strcmp(cli_json_string(node, "state"), "active") == 0 && count++ < SEEDS_MAX)
-            used += (size_t)snprintf(seeds + used, sizeof seeds - used,
-                                     strchr(host, ':') ? "%s[%.63s]:%u" : "%s%.63s:%u",
-                                     used > 0 ? "," : "", host,
-                                     (unsigned)(uint16_t)cli_json_integer(node, "native_port"));
-    }
-    if (waiter->uses_members && used > 0)
+    if (waiter->uses_members && list_members(waiter->site, seeds))
         options.nodes = seeds;
     code = millrace_open_as(&options, NULL, &waiter->m);
     return code == MILLRACE_OK ? POLL_DONE : failed(waiter, code);

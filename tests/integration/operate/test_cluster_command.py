@@ -82,6 +82,22 @@ def test_changes_reach_the_leader_and_wait_says_what_is_missing(make_cluster):
     assert "timed out" in refused("wait", "--timeout", "1ms")
 
 
+def test_wait_turns_to_members_that_its_node_has_reported_as_down(make_cluster):
+    cluster = make_cluster(workers=1, shards=1).start()
+    first, *others = cluster.nodes
+    for node in others:
+        node.kill()
+    wait_until(lambda: [node["state"] for node in first.status()["site"]["nodes"]][1:] == ["down"] * 2, first.tail)
+    with spawn(BIN / "millrace", "cluster", "wait", "--node", f"127.0.0.1:{first.native}", "--timeout", f"{TIMEOUT}s",
+               stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True) as waiting:
+        assert any("no leader" in line for line in waiting.stderr)
+        first.kill()
+        for node in others:
+            node.start()
+        said = waiting.communicate()[1]
+    assert waiting.returncode == 0, said
+
+
 @pytest.mark.parametrize("protocol, batch", [("messages", 1), ("http", 20)])
 def test_a_local_site_replaces_its_only_node_under_load(tmp_path, protocol, batch):
     base = reserve_ports(30)
