@@ -37,4 +37,3 @@ EXPOSE 7400 7401 7402
 HEALTHCHECK --interval=10s --start-period=2m CMD ["millrace", "node", "wait", "--timeout", "5s"]
 STOPSIGNAL SIGTERM
 ENTRYPOINT ["millrace-entrypoint"]
-CMD ["millraced", "--config", "/etc/millrace/millraced.yaml"]

@@ -21,6 +21,7 @@
 #include "node/lifecycle.h"
 #include "node/rules/schedule/ruler.h"
 #include "node/settings/change.h"
+#include "node/settings/exposure.h"
 #include "node/settings/options.h"
 #include "node/site/settings/site_settings_check.h"
 #include "node/worker/memory.h"
@@ -236,6 +237,9 @@ static int run_once(struct service *service, struct options *options,
         (unsigned long long)node->server, options->cluster.id, node->shards, node->worker_count,
         options->listen.host, options->listen.native_port, options->listen.http_port,
         options->listen.peer_port, options->listen.admin_port, cpu_level_name(cpu_level()));
+    if (options->listen.exposure == OPTIONS_LOOPBACK)
+        log_info("only this machine can connect, since the node's settings require no "
+                 "authentication; see listen.host");
     service_runs(service, is_alive, node);
     *ret_again = wait_for_end(service, node, arguments);
     if (*ret_again)
@@ -312,9 +316,10 @@ int main(int argc, char **argv)
     if (arguments.print)
         return options_print(&options, stdout) == ERR_OK ? EXIT_SUCCESS : EXIT_FAILURE;
     pattern_set_memory(options.memory.limit);
-    if (arguments.check &&
-        (keys_check(&options) != ERR_OK || mqtt_login_check(&options) != ERR_OK ||
-         check_mqtt_rules(&options) != ERR_OK || ruler_check(&options, stderr) != ERR_OK)) {
+    if (exposure_check(&options) != ERR_OK ||
+        (arguments.check &&
+         (keys_check(&options) != ERR_OK || mqtt_login_check(&options) != ERR_OK ||
+          check_mqtt_rules(&options) != ERR_OK || ruler_check(&options, stderr) != ERR_OK))) {
         fprintf(stderr, "millraced: %s\n", err_detail());
         return EXIT_USAGE;
     }

@@ -26,6 +26,7 @@
 #include "node/cluster/replica/replica.h"
 #include "node/cluster/shard/shard.h"
 #include "node/settings/change.h"
+#include "node/settings/exposure.h"
 #include "node/site/authority/authority.h"
 #include "node/site/settings/site_settings.h"
 #include "node/worker/compactor.h"
@@ -75,8 +76,10 @@ static enum err next_epoch(struct node *node)
     uint8_t *bytes;
     size_t size;
     unsigned long epoch = 0;
-    enum err err;
+    enum err err = exposure_save(node->disk, &node->options);
 
+    if (err != ERR_OK)
+        return err;
     (void)snprintf(path, sizeof path, "%s/epoch", node->options.node.data_dir);
     err = disk_read_all(node->disk, path, EPOCH_FILE_MAX, &bytes, &size);
     if (err == ERR_OK) {

@@ -10,12 +10,14 @@
 #include "client/common/formats/line_protocol.h"
 #include "client/common/net/browser_names.h"
 #include "client/common/net/keyring.h"
+#include "client/common/net/local_addresses.h"
 #include "client/common/net/name_list.h"
 #include "client/common/net/networks.h"
 #include "client/common/net/server_cert.h"
 #include "client/common/net/site_ca.h"
 #include "client/common/protocol/member_file.h"
 #include "node/settings/defaults.h"
+#include "node/settings/exposure.h"
 #include "node/settings/fleet_patience.h"
 #include "node/settings/histogram_range.h"
 #include "node/settings/machine.h"
@@ -225,6 +227,20 @@ static void derive_from_machine(const struct options_source *source)
         options->storage.seal_bytes = defaults_seal_bytes(options, has_given_heads);
 }
 
+static void derive_hosts(const struct options_source *source, const struct options_node *own,
+                         bool is_inherited)
+{
+    struct options *options = source->options;
+
+    if (!is_given(source, &options->listen.host))
+        exposure_choose(options, own, is_given(source, &options->access.required), is_inherited);
+    if (!is_given(source, &options->mqtt.host))
+        memcpy(options->mqtt.host, options->listen.host, sizeof options->mqtt.host);
+    if (!is_given(source, &options->listen.browser_names) &&
+        local_addresses_kind(own->host) == LOCAL_ADDRESSES_NAME && strchr(own->host, ':') == NULL)
+        memcpy(options->listen.browser_names, own->host, sizeof own->host);
+}
+
 /* Derive the settings that were not given from those that were. */
 static void derive(const struct options_source *source, const struct options_node *own)
 {
@@ -262,8 +278,6 @@ static void derive(const struct options_source *source, const struct options_nod
         options->mqtt.packet_bytes = is_given(source, &options->limits.line_bytes)
                                          ? options->limits.line_bytes
                                          : (uint32_t)(16 * MIB);
-    if (!is_given(source, &options->mqtt.host))
-        memcpy(options->mqtt.host, options->listen.host, sizeof options->mqtt.host);
     options->tls.demand_locally = options->tls.demand;
     options->tls.lacks_mode =
         options->tls.cert[0] != '\0' && !is_given(source, &options->tls.demand);
@@ -327,6 +341,21 @@ static enum err check_ports(const struct options *options)
                 return err_set(ERR_INVALID, "%s and %s are both %u", ports[j].path, ports[i].path,
                                ports[i].port);
         }
+    }
+    return ERR_OK;
+}
+
+static enum err check_listed_names(const char *list)
+{
+    struct slice name;
+
+    while (name_list_next(&list, &name)) {
+        if (memchr(name.data, ':', name.size) != NULL ||
+            memchr(name.data, '/', name.size) != NULL || name.data[0] == '*')
+            return err_set(ERR_INVALID,
+                           "listen.browser_names: %s is not a DNS name such as db.example.com, "
+                           "without a port or a wildcard",
+                           quote(name).text);
     }
     return ERR_OK;
 }
@@ -503,7 +532,7 @@ static enum err check_own_backup(const struct options_backup *backup)
 }
 
 /* All sources were read. Complete the settings and check them. */
-static enum err finish(const struct options_source *source)
+static enum err finish(const struct options_source *source, bool is_inherited)
 {
     struct options *options = source->options;
     enum err err = require(source);
@@ -516,7 +545,10 @@ static enum err finish(const struct options_source *source)
     if (err != ERR_OK)
         return err;
     derive(source, own_node(options));
+    derive_hosts(source, own_node(options), is_inherited);
     err = check_ports(options);
+    if (err == ERR_OK)
+        err = check_listed_names(options->listen.browser_names);
     if (err == ERR_OK)
         err = check_lines("udp", &options->udp);
     if (err == ERR_OK)
@@ -727,7 +759,7 @@ enum err options_load(struct options *ret_options, const char *file, const char 
         err = read_sets(&source, sets, set_count);
     ret_options->cluster.has_map = err == ERR_OK && has_map(ret_options);
     if (err == ERR_OK)
-        err = finish(&source);
+        err = finish(&source, exposure_is_inherited(ret_options->node.data_dir));
     if (err == ERR_OK && dev != NULL && ret_options->cluster.node_count == 1)
         publish_dev_ports(ret_options);
     return err;
@@ -740,7 +772,7 @@ enum err options_parse(struct options *ret_options, const char *name, const char
 
     set_defaults(ret_options);
     err = options_yaml_read(&source, text, size);
-    return err == ERR_OK ? finish(&source) : err;
+    return err == ERR_OK ? finish(&source, false) : err;
 }
 
 /* ---- Printing ------------------------------------------------------------------------------ */

@@ -10,6 +10,7 @@
  *         - {id: 1, host: 10.0.0.1}
  *         - {id: 2, host: 10.0.0.2}
  *         - {id: 3, host: 10.0.0.3}
+ *     access: {required: true}
  *
  * That file is enough. setting.c has the table of all settings: path, kind, range, default and what
  * they are for; options_print() writes them all down. Anything unknown, doubtful, out of range or
@@ -139,6 +140,9 @@ struct options_fleet {
     char patience_by_site[OPTIONS_PATH_MAX];
 };
 
+/** Why a node listens where it does (exposure.h). */
+enum options_exposure { OPTIONS_CHOSEN, OPTIONS_LOOPBACK, OPTIONS_INHERITED };
+
 struct options {
     struct {
         uint64_t id;
@@ -162,7 +166,9 @@ struct options {
         struct options_node nodes[OPTIONS_NODES_MAX];
     } cluster;
     struct {
-        char host[OPTIONS_NAME_MAX]; /* An IP address. */
+        char host[OPTIONS_NAME_MAX];    /* An IP address. */
+        enum options_exposure exposure; /* Not a setting. */
+        char browser_names[OPTIONS_PATH_MAX];
         uint16_t native_port;
         uint16_t http_port;
         uint16_t peer_port;

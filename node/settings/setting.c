@@ -59,8 +59,14 @@ const struct setting settings[] = {
     {"cluster.wait_for_founders", SETTING_SWITCH, AT(cluster.wait_for_founders), 0, 0, "true", NULL,
      "Has no effect: a site is always founded only once all nodes in cluster.nodes run."},
 
-    {"listen.host", SETTING_ADDRESS, AT(listen.host), 0, 0, "0.0.0.0", NULL,
-     "Address that the native, HTTP and peer ports listen on. Use :: for both IPv4 and IPv6."},
+    {"listen.host", SETTING_ADDRESS, AT(listen.host), 0, 0, "",
+     "0.0.0.0 if the node's own settings require authentication, otherwise 127.0.0.1",
+     "Address that the native, HTTP and peer ports listen on. Use :: for both IPv4 and IPv6. "
+     "Without authentication, anyone who reaches it can read and delete all data."},
+    {"listen.browser_names", SETTING_NAMES, AT(listen.browser_names), 0, 0, "",
+     "this node's host in cluster.nodes, if that is a name",
+     "Without authentication and TLS, the public DNS names at which browsers may open this node. "
+     "IP addresses and local names always work."},
     {"listen.native_port", SETTING_PORT, AT(listen.native_port), 1, 65535, "",
      "this node's native_port in cluster.nodes", "Port for clients that use the native protocol."},
     {"listen.http_port", SETTING_PORT, AT(listen.http_port), 1, 65535, "",

@@ -74,9 +74,9 @@ SUBJECTS = {
     "client/python": "clients/arrow query/python",
     "client/uplink": "operate/uplink* operate/upgrade_uplink",
     "loadgen": "operate/loadgen*",
-    "node": "operate/life operate/threads start/idle start/new_site start/program write/workers",
-    "node/api/http": "clients/manual_agents operate/access operate/editor query/grafana query/prometheus_api "
-                     "query/query_http write/opentelemetry write/prometheus write/reasons",
+    "node": "operate/life operate/threads start/exposure start/idle start/new_site start/program write/workers",
+    "node/api/http": "clients/foreign_page clients/manual_agents operate/access operate/editor query/grafana "
+                     "query/prometheus_api query/query_http write/opentelemetry write/prometheus write/reasons",
     "node/api/http/page": "clients/browser_trust clients/dashboards clients/markers clients/web_* "
                           "operate/page_webhooks query/dashboards",
     "node/api/ports": "operate/access operate/descriptors write/binary_rows write/leader_hint write/line_ports "

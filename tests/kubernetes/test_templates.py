@@ -27,6 +27,7 @@ def test_the_programs_accept_their_configurations(tmp_path):
     printed = yaml.safe_load(must(run("millraced", "--config", tmp_path / "node.yaml", "--set", "node.id=5",
                                       "--print-config")))
     assert (printed["cluster"]["shards"], len(printed["cluster"]["nodes"])) == (12, 5)
+    assert printed["listen"]["host"] == "0.0.0.0"
     must(run("millrace-gateway", "--config", tmp_path / "gateway.yaml", "--check"))
 
 

@@ -171,6 +171,19 @@ def test_one_command_on_each_machine_makes_a_secure_site_that_outlasts_its_conta
     wait_until(lambda: list(backups.glob("*/latest")), first.log)
 
 
+def test_the_image_without_a_command_makes_a_secure_site(machine, tmp_path):
+    node = machine(*STRICT).start()
+    node.wait_log("with TLS and authentication")
+    (tmp_path / "ca.crt").write_text(node.millrace("ca", "show"))
+    login = ["-H", "Authorization: Token " + node.millrace("token", "add", "meter", "--role", "writer").split()[0]]
+    assert node.stop() == 0
+    node.start().wait_healthy()
+    write = ["--cacert", tmp_path / "ca.crt", "--connect-to", f"::{node.address}:", "https://localhost:7401/write",
+             "--data-binary", "room temp=21.5"]
+    assert "401" in curl(*write).stderr
+    must(curl(*login, *write))
+
+
 def test_a_token_outlasts_a_restart_and_wrong_addresses_are_corrected(machine):
     first, second = machine(), machine()
     init = ["init", "--name", "plant-7", "--nodes", "2", "--shards", "1", "--host"]

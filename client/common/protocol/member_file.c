@@ -100,7 +100,7 @@ enum err member_file_load(const char *keys_dir, struct member_file *ret_member)
     return err;
 }
 
-/* The packaged node listens on loopback, and the node's default covers only IPv4. */
+/* The packaged node listens on loopback, and a managed node's default covers only IPv4. */
 static const char *listen_host_for(const char *configured, const char *host)
 {
     bool is_loopback = text_starts_with(host, "127.") || strcmp(host, "localhost") == 0;

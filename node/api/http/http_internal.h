@@ -27,6 +27,7 @@
 
 #include "client/common/net/conn.h"
 #include "node/api/http/gzip.h"
+#include "node/api/http/http_cors.h"
 #include "node/api/http/http_link.h"
 #include "node/api/http/http_server.h"
 #include "node/api/http/http_status.h"
@@ -188,10 +189,9 @@ const struct http_route *http_prometheus_route(const char *url);
 
 /** What the headers of the current request say. */
 struct http_page {
-    bool wanted;           /* It accepts text/html by name. For all others there is no page. */
-    bool takes_gzip;       /* By Accept-Encoding. */
-    bool from_script;      /* It is the page's own, which asks its user for a token itself. */
-    bool has_local_origin; /* Origin has an address, or a name that public DNS cannot have. */
+    bool wanted;      /* It accepts text/html by name. For all others there is no page. */
+    bool takes_gzip;  /* By Accept-Encoding. */
+    bool from_script; /* It is the page's own, which asks its user for a token itself. */
 };
 
 extern const struct http_page_text {
@@ -262,6 +262,7 @@ struct http_request {
     uint32_t field_size, value_size;   /* Of the whole header, which may not fit. */
     struct http_lines lines;
     struct http_link link;
+    struct http_cors cors;
     struct http_prometheus prometheus;
     struct http_page page;
     struct http_query query;

@@ -9,7 +9,7 @@
  * A page from another origin must not change those through its visitor's browser. So a change needs
  * the header X-Requested-With, which such a page can send only after a preflight request that is
  * never granted. A page whose own name is made to point at the node needs no preflight request. It
- * has no token, and without authentication it is told by that name.
+ * has no token, and a node without authentication refuses it (http_cors.h).
  */
 #include <stdio.h>
 #include <string.h>
@@ -17,30 +17,9 @@
 
 #include "node/api/http/http_internal.h"
 
-/* Anybody can make a public name point at a node, but not one of these. */
-static bool is_local_origin(const char *origin)
-{
-    static const char *const suffixes[] = {".localhost", ".local", ".internal", ".home.arpa",
-                                           ".lan"};
-    const char *host = strstr(origin, "://");
-    size_t size;
-
-    if (host == NULL)
-        return false;
-    host += strlen("://");
-    size = strcspn(host, ":"); /* Of an IPv6 address, this leaves a part without a dot. */
-    for (size_t i = 0; i < sizeof suffixes / sizeof *suffixes; i++) {
-        size_t suffix = strlen(suffixes[i]);
-
-        if (size > suffix && memcmp(host + size - suffix, suffixes[i], suffix) == 0)
-            return true;
-    }
-    return memchr(host, '.', size) == NULL || strspn(host, "0123456789.") == size;
-}
-
 void http_page_header(struct http_page *page, const char *field, const char *value)
 {
-    if ((field[0] | ' ') != 'a' && (field[0] | ' ') != 'x' && (field[0] | ' ') != 'o')
+    if ((field[0] | ' ') != 'a' && (field[0] | ' ') != 'x')
         return; /* This runs for every header of every write, so it returns early. */
     if (strcasecmp(field, "Accept") == 0)
         page->wanted = strstr(value, "text/html") != NULL;
@@ -50,8 +29,6 @@ void http_page_header(struct http_page *page, const char *field, const char *val
         page->takes_gzip = strstr(value, "gzip") != NULL && strchr(value, ';') == NULL;
     else if (strcasecmp(field, "X-Requested-With") == 0)
         page->from_script = strcmp(value, "millrace") == 0;
-    else if (strcasecmp(field, "Origin") == 0)
-        page->has_local_origin = is_local_origin(value);
 }
 
 bool http_page_may_change(struct http_conn *conn, unsigned roles, const char *what)
@@ -63,14 +40,6 @@ bool http_page_may_change(struct http_conn *conn, unsigned roles, const char *wh
     if (!page->from_script) {
         http_refuse(conn, HTTP_STATUS_FORBIDDEN,
                     "a change to %s needs the header \"X-Requested-With: millrace\"", what);
-        return false;
-    }
-    if (conn->server->handlers.judge == NULL && conn->request.from_page &&
-        !page->has_local_origin) {
-        http_refuse(conn, HTTP_STATUS_FORBIDDEN,
-                    "without authentication, a browser can save %s only at a node's IP address or "
-                    "local name: open the web UI there, or set access.required",
-                    what);
         return false;
     }
     return true;

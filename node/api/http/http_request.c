@@ -108,6 +108,7 @@ static void note_header(struct http_request *request)
         request->expects = strcasecmp(request->value, "100-continue") == 0;
         request->other_expectation = !request->expects;
     }
+    http_cors_header(&request->cors, request->field, request->value);
     http_prometheus_header(&request->prometheus, request->field, request->value);
     http_page_header(&request->page, request->field, request->value);
     http_query_header(&request->query, request->field, request->value);

@@ -52,8 +52,9 @@ struct http_options {
     atomic_uint *connections;
     /* Static. The program's version for /health and headers, such as "0.1.0". */
     const char *version;
-    const char *plain_tables; /* Borrowed: prometheus.plain_tables. NULL: none. */
-    uint32_t lookback_ms;     /* prometheus.lookback */
+    const char *plain_tables;  /* Borrowed: prometheus.plain_tables. NULL: none. */
+    const char *browser_names; /* Borrowed: listen.browser_names. NULL: none. */
+    uint32_t lookback_ms;      /* prometheus.lookback */
 };
 
 /** What the server needs from the node. */

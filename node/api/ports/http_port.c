@@ -152,6 +152,7 @@ static struct http_options options_for(struct worker *worker, bool admin)
         .connections = &worker->node->connections,
         .version = MILLRACE_VERSION_TEXT,
         .plain_tables = worker_plain_tables(worker),
+        .browser_names = options->listen.browser_names,
         .lookback_ms = worker_options(worker)->prometheus.lookback_ms,
     };
 }

@@ -252,12 +252,19 @@ static void get_buffer(struct conn *of, uint8_t **ret_buffer, size_t *ret_size)
 }
 
 /* Recognize an HTTP request. Its sender would wait for a response forever, while the body was
- * stored in the wrong database. */
-static bool is_http(const char *text, size_t size)
+ * stored in the wrong database. A web page could make a browser send one, with a URL that is longer
+ * than any read, so a browser's methods are known by their start. */
+static bool is_http(const char *text, size_t size, bool is_start)
 {
+    static const char *const starts[] = {"GET /", "HEAD /", "POST /", "OPTIONS /",
+                                         "\x16\x03" /* The handshake of HTTPS. */};
     static const char mark[] = " HTTP/1.1\r\n";
     const char *found = memmem(text, size, mark, sizeof mark - 1);
 
+    for (size_t i = 0; is_start && i < sizeof starts / sizeof *starts; i++) {
+        if (slice_starts_with((struct slice){text, size}, starts[i]))
+            return true;
+    }
     return found != NULL && memchr(text, '\n', (size_t)(found - text)) == NULL &&
            memchr(text, '"', (size_t)(found - text)) == NULL;
 }
@@ -269,7 +276,8 @@ static void read_bytes(struct conn *of, const uint8_t *bytes, size_t size)
     size_t whole;
 
     line_source_add(&conn->source, LINE_BYTES, size);
-    if (!conn->had_line && conn->ends.place != LINE_ENDS_STRING && is_http(text, size)) {
+    if (!conn->had_line && conn->ends.place != LINE_ENDS_STRING &&
+        is_http(text, size, conn->rest.size == 0)) {
         /* An HTTP client notices that it gets no response, so this is no loss. */
         line_source_add(&conn->source, LINE_DROPPED_BYTES, size);
         line_source_report(

@@ -201,6 +201,13 @@ static void add_settings(json_t *list, const struct status_facts *facts)
         problem.is_private = true;
         (void)problem_add(list, problem, "ignores its own %s: the site stores another", path->text);
     }
+    if (facts->is_left_open)
+        (void)problem_add(list,
+                          about(facts, PROBLEM_SETTINGS, "settings", "open",
+                                "require authentication, or set listen.host (127.0.0.1, or 0.0.0.0 "
+                                "to stay open) and restart the node"),
+                          "anyone on the network can read and delete all data, by the default of "
+                          "an earlier release");
     if (facts->refused_peers > count_outdated(facts) && facts->is_ready)
         (void)problem_add(list,
                           about(facts, PROBLEM_SETTINGS, "settings", "refuses",

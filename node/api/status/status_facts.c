@@ -267,6 +267,8 @@ static void gather_peers(struct worker *worker, struct status_facts *facts)
 
     if (address_watch_status(node, &facts->address))
         facts->address_state = states[facts->address.own.state];
+    facts->is_left_open = node->options.listen.exposure == OPTIONS_INHERITED &&
+                          !worker_options(worker)->access.required;
     facts->refused_peers = trust_refused(node, false);
     STATUS_SET_TEXT(facts->refusal, facts->refused_peers > 0 ? err_detail() : "");
     MEMBERS_EACH (slot, id, &node->members) {

@@ -212,6 +212,8 @@ struct status_facts {
     const char *version, *name, *cluster, *site_name, *state;
     bool is_ready, founding_failed, awaits_shards, drain_persists, is_center, lacks_descriptors;
     bool groups_have_caught_up, has_caught_up; /* The latter also requires that none rejoins. */
+    bool
+        is_left_open; /* It listens on the network without authentication, and nobody chose that. */
     char ready_detail[ERR_DETAIL_MAX], refusal[ERR_DETAIL_MAX];
     uint32_t level, supported_level, workers, connections, connections_max, refused_peers, replicas;
     uint64_t points, default_retention_ms, removed_since_s;

@@ -13,6 +13,7 @@
 #include "node/cluster/meta/meta.h"
 #include "node/cluster/repair/scrub_internal.h"
 #include "node/cluster/repair/state/rejoin.h"
+#include "node/settings/exposure.h"
 #include "node/worker/worker.h"
 #include "replication/log/log_restore.h"
 #include "storage/base/bytes.h"
@@ -91,6 +92,13 @@ static void save_epoch(const struct node *node)
         log_error("could not save the start counter again: %s", err_detail());
 }
 
+/* Without it, the next start would listen on all addresses. */
+static void save_exposure(const struct node *node)
+{
+    if (exposure_save(node->disk, &node->options) != ERR_OK)
+        log_error("could not save " EXPOSURE_FILE " again: %s", err_detail());
+}
+
 static void save_meta(const struct node *node)
 {
     meta_save_again(node->meta);
@@ -102,11 +110,9 @@ static void check_own_files(struct scrub *scrub)
     static const struct {
         const char *name;
         void (*save)(const struct node *node); /* NULL: the next start creates it. */
-    } files[] = {{META_FILE, save_meta},
-                 {META_FILE TWIN_SUFFIX, save_meta},
-                 {EPOCH_FILE, save_epoch},
-                 {FIXED_SETTINGS_FILE, NULL},
-                 {"lock", NULL}};
+    } files[] = {{META_FILE, save_meta},         {META_FILE TWIN_SUFFIX, save_meta},
+                 {EXPOSURE_FILE, save_exposure}, {EPOCH_FILE, save_epoch},
+                 {FIXED_SETTINGS_FILE, NULL},    {"lock", NULL}};
     const struct node *node = scrub->node;
     uint32_t present = 0;
 

@@ -2,6 +2,7 @@
 # The first process of the image. It does what systemd does for the packages, and then becomes the
 # program itself, so that signals and the exit code are the program's.
 #
+#   nothing                             run the node; an empty volume first becomes a secure site
 #   init OPTIONS, join TOKEN OPTIONS    set the volume up unless it is, and run its node or gateway
 #   OPTIONS                             run millrace with these
 #   PROGRAM ARGUMENTS                   run that
@@ -46,7 +47,18 @@ take_backups() {
     done
 }
 
-case ${1:---help} in
+# Settings with a cluster.id of their own describe another site than the image's.
+is_blank() {
+    ! is_node && ! is_gateway && [ ! -e "$data/log" ] &&
+        millraced --config /etc/millrace/millraced.yaml --print-config 2>/dev/null | grep -qx '  id: "alone"'
+}
+
+if [ $# = 0 ]; then
+    set -- millraced --config /etc/millrace/millraced.yaml
+    if is_blank; then set -- init --name alone --host 127.0.0.1; fi
+fi
+
+case $1 in
 init | join)
     # A volume that is set up starts without the network, and whatever has become of the token.
     if ! is_node && ! is_gateway; then

@@ -1,4 +1,4 @@
-# The default configuration of the image: a single node, without TLS or authentication.
+# The default configuration of the image: a single node. The entry point makes it a secure site.
 node: {id: 1, data_dir: /var/lib/millrace}
 cluster:
   id: alone

@@ -105,10 +105,11 @@ def test_dashboards_leave_space_for_other_documents(site):
 def test_only_the_nodes_own_page_can_save_without_authentication(site):
     node = site.nodes[0]
     assert save(node, "foreign", {}, headers={"Origin": "http://10.0.0.9"})[0] == 403
-    for origin in "http://page.example", "http://10.0.0.1.example:7401", "http://a.local.example", "null":
-        assert save(node, "foreign", {}, headers={**PAGE, "Origin": origin})[0] == 403, origin
-    for origin in "http://10.0.0.1:7401", "https://[::1]:7401", "http://edge1", "http://edge1.local:7401":
-        assert save(node, "own", {}, headers={**PAGE, "Origin": origin})[0] == 200, origin
+    for host in "page.example", "10.0.0.1.example:7401", "a.local.example":
+        assert save(node, "foreign", {}, headers={**PAGE, "Origin": f"http://{host}", "Host": host})[0] == 403, host
+    for host in "10.0.0.1:7401", "[::1]:7401", "edge1", "edge1.local:7401":
+        assert save(node, "foreign", {}, headers={**PAGE, "Origin": f"http://{host}"})[0] == 403, host
+        assert save(node, "own", {}, headers={**PAGE, "Origin": f"http://{host}", "Host": host})[0] == 200, host
 
 
 def test_the_zone_of_the_page_applies_to_days_across_a_clock_change(site):

@@ -88,7 +88,8 @@ securityContext:
 {{- end }}
 {{- end }}
 {{- end }}
-{{- mergeOverwrite (deepCopy .Values.settings) $own | toYaml }}
+{{- $open := ternary (dict "listen" (dict "host" "0.0.0.0")) (dict) .Values.insecure }}
+{{- mergeOverwrite $open (deepCopy .Values.settings) $own | toYaml }}
 {{- end }}
 
 {{- define "millrace.gatewayConfig" -}}

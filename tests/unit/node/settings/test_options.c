@@ -52,7 +52,7 @@ Test(options, needs_little_more_than_the_nodes)
     cr_assert_str_eq(options.cluster.nodes[2].host, "three.example");
     cr_assert_eq(options.cluster.nodes[2].native_port, 9000);
     cr_assert_eq(options.cluster.nodes[0].peer_port, 7402);
-    cr_assert_str_eq(options.listen.host, "0.0.0.0");
+    cr_assert_str_eq(options.listen.host, "127.0.0.1");
     cr_assert_eq(options.listen.native_port, 7400);
     cr_assert(strncmp(options.listen.admin_socket, options.node.data_dir,
                       strlen(options.node.data_dir)) == 0);

@@ -83,11 +83,14 @@ Test(scrub_removed, the_nodes_own_files_count_only_if_they_were_there_and_are_sa
     rig.node.epoch = 7;
     mem_disk_put(rig.replica.disk, "data/epoch", "7\n", 2);
     mem_disk_put(rig.replica.disk, "data/" META_FILE, "x", 1);
+    mem_disk_put(rig.replica.disk, "data/loopback-default", "", 0);
     cr_assert_eq(check(), 0);
     rig.meta_saves = 0;
     remove_file("epoch");
     remove_file(META_FILE);
-    cr_assert_eq(check(), 2);
+    remove_file("loopback-default");
+    cr_assert_eq(check(), 3);
+    cr_assert(mem_disk_exists(rig.replica.disk, "data/loopback-default"));
     cr_assert_eq(rig.meta_saves, 1);
     epoch = mem_disk_get(rig.replica.disk, "data/epoch", &size);
     cr_assert(epoch != NULL && size == 2 && memcmp(epoch, "7\n", 2) == 0);
