@@ -77,7 +77,7 @@ static bool is_safe_host(const char *host, const char *listed)
     return size > 0 && (memchr(host, '.', size) == NULL || strspn(host, "0123456789.") == size);
 }
 
-static const char *object_to_stranger(const struct http_conn *conn)
+static const char *object_to_foreign_page(const struct http_conn *conn)
 {
     const struct http_cors *cors = &conn->request.cors;
 
@@ -126,7 +126,7 @@ const char *http_cors_objection(const struct http_conn *conn)
 {
     const struct http_request *request = &conn->request;
     bool authenticates = conn->server->handlers.judge != NULL;
-    const char *objection = authenticates ? NULL : object_to_stranger(conn);
+    const char *objection = authenticates ? NULL : object_to_foreign_page(conn);
 
     if (objection != NULL)
         return objection;
