@@ -327,7 +327,7 @@ const struct setting settings[] = {
      "32MiB for each worker and at least 64MiB, as far as memory.limit allows",
      "Maximum size of the writes in flight (received but not yet acknowledged). Beyond it, clients "
      "are told to retry later."},
-    {"limits.idle", SETTING_TIME, AT(limits.idle_ms), SECOND, HOUR, "60s", NULL,
+    {"limits.idle", SETTING_TIME, AT(limits.idle_ms), SECOND, HOUR, "2m", NULL,
      "Time after which an idle connection is closed."},
     {"limits.queries", SETTING_COUNT, AT(limits.queries), 1, 64, "",
      "twice workers as far as memory.limit allows, at least 4",

@@ -17,7 +17,7 @@ TIMEOUT = 120 * TIME_SCALE
 # a program reports its own error. Benchmarks set this to 1, and then get the defaults.
 PROGRAM_TIME_SCALE = int(os.environ.get("PROGRAM_TIME_SCALE", 3 * TIME_SCALE))
 
-# For a socket that the node is expected to close. This one cannot be scaled: after 60 s (limits.idle) the node closes
+# For a socket that the node is expected to close. This one cannot be scaled: after 2 min (limits.idle) the node closes
 # any silent connection, and the test would pass for the wrong reason.
 CLOSE_TIMEOUT = 50
 
