@@ -30,7 +30,8 @@ install(DIRECTORY ${PROJECT_SOURCE_DIR}/docs DESTINATION share/doc/millrace COMP
 # The manual links to these files, so they keep their places beside it.
 foreach(file CHANGELOG.md SECURITY.md ansible/CHANGELOG.md ansible/README.md client/python/README.md
         node/package/helm/README.md node/rollups/README.md client/millrace.h client/millrace_arrow.h
-        client/millrace_changes.h client/millrace_messages.h)
+        client/millrace_changes.h client/millrace_messages.h ansible/roles/observe/files/alerts.yml
+        ansible/roles/observe/files/dashboard.json)
     cmake_path(GET file PARENT_PATH folder)
     install(FILES ${PROJECT_SOURCE_DIR}/${file} DESTINATION share/doc/millrace/${folder}
         COMPONENT daemon)

@@ -4,6 +4,7 @@ HAProxy and Prometheus are Debian's. Telegraf and the Collector are imitated: th
 manual, and repeat a request that has failed. The examples change only in their
 addresses and paths.
 """
+import base64
 import contextlib
 import gzip
 import json
@@ -105,6 +106,31 @@ def plant(site, port):
     with daemon("haproxy", "-q", "-f", site.dir / "haproxy.cfg"):
         with prometheus(site.dir / "prometheus", made.prometheus, **config):
             yield made
+
+
+def test_each_data_source_of_grafana_reaches_a_managed_site(site):
+    """Grafana is imitated. It expands the files, trusts only that CA, and uses basic authentication."""
+    node = site.found()
+    for database in "default", "monitoring":
+        site.admin("write", "--db", database, data=f"{database} value=7")
+    (site.dir / "plant-7.token").write_text(site.admin("token", "add", "grafana", "--role", "reader"))
+    (site.dir / "plant-7.crt").write_text(site.admin("ca", "show"))
+    text = re.search(r"(?ms)^```yaml\n(.*?)^```", (ROOT / "docs/query/grafana.md").read_text())[1]
+    found = []
+    for source in yaml.safe_load(text.replace("plant-7.example.com:7401", f"{HOST}:{node.http}"))["datasources"]:
+        secrets = {key: (site.dir / re.fullmatch(r"\$__file\{/etc/grafana/(.*)\}", value)[1]).read_text().strip()
+                   for key, value in source["secureJsonData"].items()}
+        login = (f"{source['basicAuthUser']}:{secrets['basicAuthPassword']}" if source.get("basicAuth")
+                 else f"{source['user']}:{secrets['password']}")
+        path, form = ((f"/query?db={source['jsonData']['dbName']}", b"q=SHOW+MEASUREMENTS")
+                      if source["type"] == "influxdb" else ("/api/v1/series", b'match[]={__name__=~".%2B"}'))
+        request = urllib.request.Request(source["url"] + path, form,
+                                         {"Authorization": "Basic " + base64.b64encode(login.encode()).decode()})
+        assert source["jsonData"]["tlsAuthWithCACert"]
+        with urllib.request.urlopen(request, timeout=TIMEOUT,
+                                    context=ssl.create_default_context(cadata=secrets["tlsCACert"])) as response:
+            found += re.findall(r'"(default|monitoring)"', response.read().decode())
+    assert found == ["default", "default", "monitoring"]
 
 
 def samples(result):

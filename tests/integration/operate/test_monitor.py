@@ -97,6 +97,14 @@ def test_one_command_monitors_a_site_and_another_undoes_it(monitored):
     wait_until(lambda: all("longer than its interval" in each["cause"] for each in node_status(node)["problems"]),
                lambda: node_status(node)["problems"])
 
+    # No figure of the dashboard looks healthy for lack of data.
+    panels = json.loads((ROOT / "ansible/roles/observe/files/dashboard.json").read_text())["panels"]
+    for panel in (panel for panel in panels if panel["type"] == "stat"):
+        query, mapping = panel["targets"][0]["expr"], panel["fieldConfig"]["defaults"]["mappings"][0]
+        assert own.api("query", query=query.replace("$site", ".*"))["result"], query
+        assert not own.api("query", query=query.replace("$site", ".*"), db="plant")["result"], query
+        assert mapping["options"]["match"] == "null+nan"
+
     # A node that has joined, but does not run, is down.
     joined = site.prepare_join()
     alert, = own.wait_alert("MillraceNodeDown", "pending")
