@@ -105,7 +105,7 @@ SUBJECTS = {
     "node/query/remote_storage": "query/prometheus_api write/prometheus",
     "node/query/table": "concepts/long_tags operate/tools query/cancel query/command query/slips",
     "node/rollups": "concepts/model operate/task_status query/rollups*",
-    "node/rules": "operate/monitor operate/page_webhooks query/alarms query/rules query/webhooks",
+    "node/rules": "operate/monitor operate/page_webhooks query/alarms query/paging query/rules query/webhooks",
     "node/settings": "operate/config operate/shared_settings operate/stored_settings start/program start/reference",
     "node/site": "operate/config operate/editor operate/fleet_view operate/invitations operate/safe_changes "
                  "operate/stored_settings operate/token_dates query/dashboards",

@@ -58,6 +58,11 @@ static int64_t date_of(struct slice text, int64_t otherwise)
     return strptime(date, "%a, %d %b %Y %H:%M:%S GMT", &parts) != NULL ? timegm(&parts) : otherwise;
 }
 
+int64_t http_headers_date_s(struct slice headers)
+{
+    return date_of(http_headers_find(headers, "Date"), 0);
+}
+
 uint32_t http_headers_retry_after_s(struct slice headers)
 {
     struct slice value = http_headers_find(headers, "Retry-After");

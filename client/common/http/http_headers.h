@@ -17,6 +17,8 @@ bool http_headers_next(struct slice *rest, struct slice *ret_line);
 struct slice http_headers_find(struct slice headers, const char *name);
 bool http_headers_has(struct slice headers, const char *name);
 
+/** The server's Date in seconds since 1970, or 0 if it is missing or malformed. */
+int64_t http_headers_date_s(struct slice headers);
 /** The delay of Retry-After in seconds, or 0. A date counts from the server's Date, since its
  * clock may differ from this one. */
 uint32_t http_headers_retry_after_s(struct slice headers);

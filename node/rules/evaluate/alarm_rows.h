@@ -12,7 +12,7 @@
 #include "node/query/core/row_reader.h"
 #include "node/rules/evaluate/rule_state.h"
 
-enum { ALARM_ROWS_FIELDS_MAX = 12 };
+enum { ALARM_ROWS_FIELDS_MAX = 13 };
 
 /** Zero it before the first use. It must not move while it is open. */
 struct alarm_rows {

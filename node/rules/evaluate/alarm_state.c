@@ -241,8 +241,20 @@ struct alarm_task alarm_state_task(const struct rule_set *set, const struct rule
         .oldest_ms = searches ? 0 : max_i64(min_i64(from_ms, to_ms) - ALARM_RECENT_MS, 0)};
 }
 
+/* Return whether the alert has ceased to be owed to any Alertmanager. */
+static bool release(const struct alarm_receivers *receivers, struct rule_alert *alert)
+{
+    uint8_t before = alert->owed;
+
+    for (uint32_t i = 0; i < RULE_RECEIVERS_MAX; i++) {
+        if (i >= receivers->count || alert->ms[RULE_FIRED] <= receivers->released_ms[i])
+            alert->owed &= (uint8_t) ~(1U << i);
+    }
+    return alert->owed != before;
+}
+
 static void follow(const struct rule *rule, const struct alarm_series *series, int64_t now_ms,
-                   struct rule_alert *alert)
+                   uint32_t receivers, struct rule_alert *alert)
 {
     const struct alarm_track *track = &alert->track;
     bool fires = track->phase == ALARM_FIRING || series->has_fired;
@@ -257,11 +269,13 @@ static void follow(const struct rule *rule, const struct alarm_series *series, i
                                                        : now_ms;
         ms[RULE_FIRED] = now_ms;
         ms[RULE_RESOLVED] = 0;
+        alert->owed = (uint8_t)((1U << receivers) - 1);
     } else if (!fires) {
         ms[RULE_ACTIVE] = is_pending ? max_i64(track->since_ms, 1) : 0;
         ms[RULE_RESOLVED] = has_fired ? now_ms : ms[RULE_RESOLVED];
     }
-    if (ms[RULE_RESOLVED] != 0 && now_ms - ms[RULE_RESOLVED] > RULE_RESOLVED_KEPT_MS)
+    if (ms[RULE_RESOLVED] != 0 && alert->owed == 0 &&
+        now_ms - ms[RULE_RESOLVED] > RULE_RESOLVED_KEPT_MS)
         ms[RULE_FIRED] = ms[RULE_RESOLVED] = 0;
 }
 
@@ -291,7 +305,8 @@ static bool is_progress_due(const struct alarm_result *result, int64_t now_ms)
 
 struct alarm_changes alarm_state_advance(const struct rule_set *set, const struct rule *rule,
                                          const struct alarm_result *result, int64_t now_ms,
-                                         bool can_store, struct bytes *out)
+                                         const struct alarm_receivers *receivers, bool can_store,
+                                         struct bytes *out)
 {
     bool is_due = can_store && is_progress_due(result, now_ms);
     struct alarm_changes changes = {.must_store = is_due};
@@ -301,19 +316,23 @@ struct alarm_changes alarm_state_advance(const struct rule_set *set, const struc
         const struct alarm_series *series = &result->series[i];
         struct rule_alert alert = series->alert;
         enum rule_phase was = rule_state_phase(&alert), is;
+        bool is_released = false;
 
         /* What was decided for this time may have been sent already, so it stands. */
-        if (alert.ms[RULE_EVALUATED] < now_ms)
-            follow(rule, series, now_ms, &alert);
-        else
+        if (alert.ms[RULE_EVALUATED] < now_ms) {
+            follow(rule, series, now_ms, receivers->count, &alert);
+            is_released = alert.ms[RULE_FIRED] < now_ms && release(receivers, &alert);
+        } else {
             alert.track = series->before;
+        }
         is = rule_state_phase(&alert);
         alert.left = is != was ? was : RULE_INACTIVE;
         /* Make up for a missing checkpoint, which a later resolution would conceal. Likewise, the
          * stored progress would conceal the outage that has paused a silence. */
-        alert.is_saved =
-            series->was_reported || series->needs_checkpoint || (is_due && is_paused(&alert.track));
-        changes.has_transition |= (is == RULE_FIRING) != (was == RULE_FIRING) || series->is_renewed;
+        alert.is_saved = series->was_reported || series->needs_checkpoint || is_released ||
+                         (is_due && is_paused(&alert.track));
+        changes.has_transition |= (is == RULE_FIRING) != (was == RULE_FIRING) ||
+                                  series->is_renewed || (is_released && is != RULE_FIRING);
         changes.must_store |= is != was || alert.is_saved ||
                               (is != RULE_INACTIVE && has_moved(&series->before, &alert.track));
         changes.active += is != RULE_INACTIVE;
@@ -372,7 +391,7 @@ static bool is_obsolete(const struct alarm_restore *restore, const struct rule_a
 {
     static_assert((int)ALARM_LATE_MS < (int)RULE_RESOLVED_KEPT_MS, "its track is not needed");
 
-    if (alarm_progress_is_entry(alert) ||
+    if (alarm_progress_is_entry(alert) || alert->owed != 0 ||
         (alert->track.phase == ALARM_HOLDING &&
          alert->track.since_ms > alert->track.seen_ns / NS_PER_MS))
         return false;

@@ -10,7 +10,8 @@
  * can lose the latest ones, and a full disk takes none. The queues of webhooks then still know the
  * time of the alarm's last resolution, and what had ended by that time does not fire again.
  *
- * A firing alert must outlast any outage, so its checkpoint never expires.
+ * A firing alert must outlast any outage, so its checkpoint never expires. Neither does that of
+ * a resolved alert that is owed to an Alertmanager (alarm_hold.h).
  *
  * Memory   A failed allocation sets `out->failed`.
  * Thread   The job's.
@@ -31,9 +32,15 @@ enum {
 
 #define ALARM_SENSOR_ANNOTATION slice_from_text("sensor")
 
+/** The Alertmanagers, as an evaluation begins. A zeroed struct has none. */
+struct alarm_receivers {
+    uint32_t count;
+    int64_t released_ms[RULE_RECEIVERS_MAX]; /* As alarm_hold_released() returns it. */
+};
+
 /** What an evaluation has changed. */
 struct alarm_changes {
-    bool has_transition; /* An alert has fired or was resolved. */
+    bool has_transition; /* An alert has fired or was resolved, or its resolution is released. */
     bool must_store;     /* A successor could not work out the new state from the old one. */
     uint32_t active;     /* The number of alerts that are pending or firing. */
 };
@@ -48,7 +55,8 @@ struct alarm_task alarm_state_task(const struct rule_set *set, const struct rule
  * `can_store`, the alarm's progress waits for a later evaluation to be stored. */
 struct alarm_changes alarm_state_advance(const struct rule_set *set, const struct rule *rule,
                                          const struct alarm_result *result, int64_t now_ms,
-                                         bool can_store, struct bytes *out);
+                                         const struct alarm_receivers *receivers, bool can_store,
+                                         struct bytes *out);
 
 /** Add a warning for each reason why the scan may have missed an alert. */
 void alarm_state_warn(const struct rule *rule, const struct alarm_result *result, int64_t now_ms,

@@ -5,7 +5,6 @@
 #include <stdlib.h>
 
 #include "client/common/monitoring/monitoring_document.h"
-#include "node/rules/evaluate/alarm_state.h"
 #include "node/rules/evaluate/rule_queries.h"
 #include "node/rules/evaluate/rule_rows.h"
 #include "storage/base/check.h"
@@ -427,9 +426,9 @@ static bool is_store_due(const struct rule_job *self)
 static enum err decide_alarm(struct rule_job *self, struct job_env *env, enum job_next *next)
 {
     const struct alarm_result *result = alarm_scan_result(self->scan);
-    struct alarm_changes changes =
-        alarm_state_advance(self->request.set, self->rule, result, self->outcome.now_ms,
-                            self->request.dry.code == ERR_OK, &self->result);
+    struct alarm_changes changes = alarm_state_advance(
+        self->request.set, self->rule, result, self->outcome.now_ms, &self->request.receivers,
+        self->request.dry.code == ERR_OK, &self->result);
     struct bytes after;
     enum err err;
 

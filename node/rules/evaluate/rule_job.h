@@ -29,7 +29,7 @@
 #define NODE_RULES_EVALUATE_RULE_JOB_H
 
 #include "node/query/core/job.h"
-#include "node/rules/evaluate/rule_set.h"
+#include "node/rules/evaluate/alarm_state.h"
 
 struct rule_request {
     struct rule_set *set; /* The job takes a reference. */
@@ -47,6 +47,7 @@ struct rule_request {
     int64_t queued_since_ms;
     /* Unless it is settled: the last resolution of an alarm that webhooks have queued, or 0. */
     int64_t resolved_ms;
+    struct alarm_receivers receivers; /* Only alarms use them. */
     /* If set, this lasting error prevents writes. The job decides without writing, and reports
      * it. */
     struct err_note dry;

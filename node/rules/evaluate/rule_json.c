@@ -1,5 +1,6 @@
 #include "node/rules/evaluate/rule_json.h"
 
+#include "node/query/metric_names/metric_name.h"
 #include "node/query/promql/promql_json.h"
 #include "node/query/promql/series/promql_labels.h"
 #include "node/rules/evaluate/alarm_document.h"
@@ -7,6 +8,7 @@
 #include "node/rules/template/template_function.h"
 #include "storage/base/clk.h"
 #include "storage/base/integers.h"
+#include "storage/text/encoding.h"
 #include "storage/text/number_text.h"
 #include "storage/text/quoted_text.h"
 
@@ -357,7 +359,30 @@ void rule_json_add_external(const struct rule_set *set, struct slice labels,
     }
 }
 
-static void put_with_external(struct bytes *out, const struct rule_set *set,
+/* A name that cannot be escaped stays, and is rejected. */
+static void put_names(struct bytes *out, const char *key, struct slice labels, bool escapes)
+{
+    char own[NAME_SIZE_MAX + 1], escaped[METRIC_NAME_ESCAPED_SIZE];
+    struct bytes sent = {0};
+
+    for (struct tag each; promql_labels_next(&labels, &each);) {
+        if (escapes && !metric_name_is_classic(each.name, false) && each.name.size < sizeof own &&
+            encoding_valid(each.name) == each.name.size) {
+            (void)snprintf(own, sizeof own, "%.*s", (int)each.name.size, each.name.data);
+            metric_name_escape(own, escaped);
+            for (char *colon = escaped; (colon = strchr(colon, ':')) != NULL;)
+                *colon = '_';
+            each.name = slice_from_text(escaped);
+        }
+        promql_labels_put(&sent, each.name, each.value);
+    }
+    out->failed |= sent.failed;
+    if (!sent.failed)
+        put_labels(out, key, bytes_text(&sent));
+    bytes_fini(&sent);
+}
+
+static void put_with_external(struct bytes *out, const struct rule_set *set, bool escapes,
                               const struct rule_alert *alert)
 {
     struct bytes all = {0};
@@ -365,12 +390,33 @@ static void put_with_external(struct bytes *out, const struct rule_set *set,
     rule_json_add_external(set, alert->labels, alert->annotations, &all);
     out->failed |= all.failed;
     if (!all.failed)
-        put_labels(out, "labels", bytes_slice(&all));
+        put_names(out, "labels", bytes_slice(&all), escapes);
     bytes_fini(&all);
 }
 
-/* The alerts that have not been resolved end at `ends_ms`. */
-static uint32_t put_notifications(const struct rule_table *table, uint32_t rule, int64_t ends_ms,
+/* The alerts that have not been resolved end at `ends_ms`, or now if that is 0. */
+static void put_span(struct bytes *out, const struct rule_run *run, const struct rule_alert *alert,
+                     const struct rule_json_receiver *receiver, int64_t ends_ms)
+{
+    static const struct alarm_hold none;
+    const struct alarm_hold *hold = run->holds != NULL ? &run->holds[receiver->position] : &none;
+    int64_t fired_ms = alert->ms[RULE_FIRED];
+    bool is_owed = (alert->owed >> receiver->position & 1) != 0, is_dropped = ends_ms == 0;
+    uint64_t until_ms = is_owed ? alarm_hold_until(hold, fired_ms, receiver->steady_ms) : 0;
+
+    if (is_dropped && is_owed && fired_ms > alarm_hold_released(hold, UINT64_MAX))
+        return;
+    ends_ms = alert->ms[RULE_RESOLVED] != 0
+                  ? alert->ms[RULE_RESOLVED]
+                  : max_i64(is_dropped ? receiver->now_ms : ends_ms, fired_ms);
+    if (until_ms != 0 && !is_dropped)
+        ends_ms = max_i64(ends_ms, receiver->now_ms + (int64_t)(until_ms - receiver->steady_ms));
+    put_time(out, "startsAt", max_i64(fired_ms + receiver->shift_ms, 1));
+    put_time(out, "endsAt", max_i64(ends_ms + receiver->shift_ms, 1));
+}
+
+static uint32_t put_notifications(const struct rule_table *table, uint32_t rule,
+                                  const struct rule_json_receiver *receiver, int64_t ends_ms,
                                   struct bytes *resume, struct bytes *out)
 {
     const struct rule_set *set = table->set;
@@ -390,12 +436,9 @@ static uint32_t put_notifications(const struct rule_table *table, uint32_t rule,
             break;
         }
         open_object(out);
-        put_with_external(out, set, &alert);
-        put_labels(out, "annotations", alert.annotations);
-        put_time(out, "startsAt", alert.ms[RULE_FIRED]);
-        put_time(out, "endsAt",
-                 alert.ms[RULE_RESOLVED] != 0 ? alert.ms[RULE_RESOLVED]
-                                              : max_i64(ends_ms, alert.ms[RULE_FIRED]));
+        put_with_external(out, set, receiver->escapes, &alert);
+        put_names(out, "annotations", alert.annotations, receiver->escapes);
+        put_span(out, &table->rules[rule], &alert, receiver, ends_ms);
         if (generator.size > 0 && !generator.failed)
             put_slice(out, "generatorURL", bytes_slice(&generator));
         bytes_put_u8(out, '}');
@@ -406,7 +449,8 @@ static uint32_t put_notifications(const struct rule_table *table, uint32_t rule,
     return count;
 }
 
-uint32_t rule_json_notify(const struct rule_table *table, uint32_t rule, struct bytes *resume,
+uint32_t rule_json_notify(const struct rule_table *table, uint32_t rule,
+                          const struct rule_json_receiver *receiver, struct bytes *resume,
                           struct bytes *out)
 {
     const struct rule *own = &table->set->rules[rule];
@@ -416,14 +460,14 @@ uint32_t rule_json_notify(const struct rule_table *table, uint32_t rule, struct 
     /* The alerts of an alarm stay valid while its evaluations fail. */
     int64_t from_ms = max_i64(run->known_ms, rule_set_is_alarm(own) ? run->attempted_ms : 0);
 
-    return put_notifications(table, rule, from_ms + valid_ms, resume, out);
+    return put_notifications(table, rule, receiver, from_ms + valid_ms, resume, out);
 }
 
-uint32_t rule_json_resolve(const struct rule_table *table, uint32_t rule, int64_t now_ms,
-                           struct bytes *out)
+uint32_t rule_json_resolve(const struct rule_table *table, uint32_t rule,
+                           const struct rule_json_receiver *receiver, struct bytes *out)
 {
     struct bytes resume = {0};
-    uint32_t count = put_notifications(table, rule, now_ms, &resume, out);
+    uint32_t count = put_notifications(table, rule, receiver, 0, &resume, out);
 
     bytes_fini(&resume);
     return count;

@@ -53,19 +53,31 @@ void rule_json_link(const struct rule_set *set, const struct rule *rule, struct 
 void rule_json_add_external(const struct rule_set *set, struct slice labels,
                             struct slice annotations, struct bytes *all);
 
+/** One Alertmanager, at the moment of a request. */
+struct rule_json_receiver {
+    uint32_t position; /* In their list. */
+    bool escapes;   /* Names of labels and annotations are sent as classic ones (metric_name.h). */
+    int64_t now_ms; /* On the site's clock. */
+    uint64_t steady_ms; /* On the monotonic clock of the rules' holds. */
+    int64_t shift_ms;   /* It is added to each time. */
+};
+
 /**
  * Append the firing and resolved alerts of a rule to the open array in `out`, in the format of
  * Alertmanager's API v2. Stops once `out` has RULE_JSON_BATCH_BYTES, and returns the number of
- * alerts appended.
+ * alerts appended. An alert that is held (alarm_hold.h) ends with its hold, or later.
  *
  * resume   On entry, the labels of the alert to begin with, or empty for the first. On return, the
  *          same for the next call, or empty if the rule is complete.
  */
-uint32_t rule_json_notify(const struct rule_table *table, uint32_t rule, struct bytes *resume,
+uint32_t rule_json_notify(const struct rule_table *table, uint32_t rule,
+                          const struct rule_json_receiver *receiver, struct bytes *resume,
                           struct bytes *out);
 
-/** Append the alerts of a rule as resolved, as many as fit into one batch. Returns their number. */
-uint32_t rule_json_resolve(const struct rule_table *table, uint32_t rule, int64_t now_ms,
-                           struct bytes *out);
+/** Append the alerts of a dropped alarm as resolved, as many as fit into one batch, and return
+ * their number. One that is owed and was never accepted has no times, so that the Alertmanager
+ * takes it as firing for its resolve_timeout, however late it arrives. */
+uint32_t rule_json_resolve(const struct rule_table *table, uint32_t rule,
+                           const struct rule_json_receiver *receiver, struct bytes *out);
 
 #endif

@@ -13,12 +13,12 @@
 
 #define TIME_MAX_MS 9e12 /* In nanoseconds, it fits 63 bits. */
 
-enum { SAMPLE = RULE_TIMES, SEEN, NANOS, SINCE, STATUS, BEGAN, ENDED };
+enum { SAMPLE = RULE_TIMES, SEEN, NANOS, SINCE, STATUS, BEGAN, ENDED, OWED };
 enum { STATUS_UNKNOWN = 4 };
 
 static const char *const fields[RULE_ROWS_ALARM_FIELDS] = {
-    "evaluated", "active", "fired", "resolved", "missing", "sample",
-    "seen",      "nanos",  "since", "status",   "began",   "ended"};
+    "evaluated", "active", "fired",  "resolved", "missing", "sample", "seen",
+    "nanos",     "since",  "status", "began",    "ended",   "owed"};
 
 const char *rule_rows_field(uint32_t at)
 {
@@ -244,6 +244,8 @@ static void put_checkpoint(struct job_rows *rows, const struct rule *rule, uint6
                   float_to_bits(i < RULE_TIMES ? (double)alert->ms[i] : alert->value));
     if (rule_set_is_alarm(rule))
         put_track(rows, &alert->track);
+    if (alert->owed != 0)
+        put_float(rows, fields[OWED], float_to_bits(alert->owed));
     rows->bytes.failed |= text.failed;
     bytes_fini(&text);
 }
@@ -363,10 +365,11 @@ bool rule_rows_read_alarm(struct slice text, const double values[RULE_ROWS_ALARM
         whole[i] = (int64_t)values[i];
     }
     if (whole[RULE_EVALUATED] == 0 || (whole[STATUS] & ~STATUS_UNKNOWN) > ALARM_FIRING ||
-        !read_labels(text, labels) || labels->failed)
+        whole[OWED] > UINT8_MAX || !read_labels(text, labels) || labels->failed)
         return false;
     memcpy(alert.ms, whole, sizeof alert.ms);
     alert.labels = bytes_slice(labels);
+    alert.owed = whole[RULE_FIRED] != 0 ? (uint8_t)whole[OWED] : 0;
     alert.track = (struct alarm_track){.seen_ns = whole[SEEN] * NS_PER_MS + whole[NANOS],
                                        .since_ms = whole[SINCE],
                                        .began_ms = whole[BEGAN],

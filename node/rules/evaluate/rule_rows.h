@@ -15,6 +15,7 @@
  * The checkpoint of an alarm also has its track (alarm_track.h): `seen` in milliseconds with the
  * remaining `nanos`, `since` in milliseconds, and `status`, which is its phase, plus 4 if its value
  * is unknown. `began` and `ended` are the times of the first and last bad row that it has reported.
+ * `owed` is that of struct rule_alert, and is left out if it is 0.
  *
  * Thread   Any.
  */
@@ -34,7 +35,7 @@ enum { RULE_OUTAGE_MS = 60 * 60 * 1000, RULE_AHEAD_MS = 60 * 1000 };
 
 #define RULE_ROWS_CHECKPOINTS "ALERTS_CHECKPOINT"
 
-enum { RULE_ROWS_ID_SIZE = 17, RULE_ROWS_ALARM_FIELDS = RULE_TIMES + 7 };
+enum { RULE_ROWS_ID_SIZE = 17, RULE_ROWS_ALARM_FIELDS = RULE_TIMES + 8 };
 
 /* Bytes of the previous state that one evaluation searches for alerts whose labels have failed. */
 enum { RULE_SEARCH_BYTES_MAX = 64 << 20 };

@@ -5,7 +5,8 @@
 #include "storage/base/check.h"
 #include "storage/base/types.h"
 
-enum { HAS_TRACK = 0x80, IS_SAVED = 0x40, LEFT_MASK = 3 }; /* In the byte that has `left`. */
+/* In the byte that has `left`. */
+enum { HAS_TRACK = 0x80, IS_SAVED = 0x40, IS_OWED = 0x20, LEFT_MASK = 3 };
 
 /* Walks over two states, and pairs the alerts that have the same labels. */
 struct pairs {
@@ -24,7 +25,10 @@ void rule_state_put(struct bytes *out, const struct rule_alert *alert)
     for (int i = 0; i < RULE_TIMES; i++)
         bytes_put_varint(out, (uint64_t)alert->ms[i]);
     bytes_put_u8(out, (uint8_t)(alert->left | (alert->is_saved ? IS_SAVED : 0) |
+                                (alert->owed != 0 ? IS_OWED : 0) |
                                 (alert->track.seen_ns != 0 ? HAS_TRACK : 0)));
+    if (alert->owed != 0)
+        bytes_put_u8(out, alert->owed);
     if (alert->track.seen_ns == 0)
         return;
     bytes_put_u64(out, (uint64_t)alert->track.seen_ns);
@@ -55,6 +59,7 @@ bool rule_state_next(struct slice *state, struct rule_alert *ret_alert)
     left = reader_u8(&reader);
     ret_alert->left = (enum rule_phase)(left & LEFT_MASK);
     ret_alert->is_saved = (left & IS_SAVED) != 0;
+    ret_alert->owed = (left & IS_OWED) != 0 ? reader_u8(&reader) : 0;
     ret_alert->track = (struct alarm_track){.seen_ns = 0};
     if (left & HAS_TRACK) {
         ret_alert->track.seen_ns = (int64_t)reader_u64(&reader);

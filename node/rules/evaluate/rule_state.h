@@ -8,6 +8,8 @@
  * A *state* is a list of alerts sorted by their encoded labels, serialized into bytes that never
  * leave the process. The series of a recording rule are treated as alerts that never fire.
  *
+ * The alert of an alarm is remembered beyond that while it is owed to an Alertmanager.
+ *
  * An evaluator stores each alert for which rule_state_has_rows() is true, and only then notifies.
  * After a failover, its successor merges the stored alerts into what it knows. It must expect that
  * any subset of the rows of an unfinished evaluation was stored, and that an evaluation time is
@@ -23,6 +25,9 @@
 #include "storage/base/bytes.h"
 #include "storage/base/err.h"
 
+enum {
+    RULE_RECEIVERS_MAX = 8
+}; /* Alertmanagers. Each has the bit of its position in their list. */
 enum { RULE_RESOLVED_KEPT_MS = 15 * 60 * 1000, RULE_GAP_MS = 60 * 1000 };
 enum rule_phase { RULE_INACTIVE = 0, RULE_PENDING = 1, RULE_FIRING = 2 };
 
@@ -42,6 +47,7 @@ struct rule_alert {
     int64_t ms[RULE_TIMES];
     enum rule_phase left;     /* The phase that it left in the last evaluation; inactive: none. */
     bool is_saved;            /* It gets a checkpoint although it is inactive, and was before. */
+    uint8_t owed;             /* The Alertmanagers that must still see it firing (alarm_hold.h). */
     struct alarm_track track; /* Zeroed unless the rule is an alarm. */
 };
 

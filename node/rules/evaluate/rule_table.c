@@ -20,6 +20,7 @@ static void forget_group(struct rule_table *table, uint32_t at)
         bytes_fini(&table->rules[i].state);
         free(table->rules[i].warnings);
         free(table->rules[i].no_data);
+        free(table->rules[i].holds);
         table->rules[i] = (struct rule_run){.known_ms = 0};
     }
     table->groups[at] = (struct rule_group_run){.slot_ms = 0};
@@ -103,6 +104,18 @@ bool rule_table_use(struct rule_table *table, struct rule_set *set)
         carry_over(&old, table);
     rule_table_fini(&old);
     return true;
+}
+
+void rule_table_resend(struct rule_table *table)
+{
+    for (uint32_t i = 0; table->set != NULL && i < table->set->rule_count; i++) {
+        struct rule_run *run = &table->rules[i];
+
+        free(run->holds);
+        run->holds = NULL;
+        run->unsent |= run->firing > 0 ? UINT8_MAX : 0;
+        run->notified_ms = 0;
+    }
 }
 
 /* ---- Memory -------------------------------------------------------------------------------- */
@@ -297,6 +310,8 @@ static bool adopt(struct rule_table *table, uint32_t at, const struct rule_outco
     table->bytes += copy.size - run->state.size;
     bytes_fini(&run->state);
     run->state = copy;
+    for (uint32_t i = 0; run->holds != NULL && i < RULE_RECEIVERS_MAX; i++)
+        alarm_hold_rewind(&run->holds[i], outcome->now_ms);
     run->known_ms = outcome->now_ms;
     run->is_settled = !outcome->only_restored;
     run->generation = table->groups[table->set->rules[at].group].generation;

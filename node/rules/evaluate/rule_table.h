@@ -20,17 +20,17 @@
  * with the cost of that search. So a long history takes no greater share of the time.
  *
  * There is no queue of notifications. Each rule has a flag for each Alertmanager, and a request
- * contains the rule's alerts as they are when it is built.
+ * contains the rule's alerts as they are when it is built. An alarm also has a hold for each.
  *
  * Thread   One at a time.
  */
 #ifndef NODE_RULES_EVALUATE_RULE_TABLE_H
 #define NODE_RULES_EVALUATE_RULE_TABLE_H
 
+#include "node/rules/evaluate/alarm_hold.h"
 #include "node/rules/evaluate/rule_job.h"
 
 enum {
-    RULE_RECEIVERS_MAX = 8,
     RULE_RETRIES_MAX = 12, /* After transient errors, in one evaluation of a group. */
     RULE_RETRY_MS = 250,
     RULE_JOBS_MAX = 4,
@@ -60,6 +60,7 @@ struct rule_run {
     bool is_heavy;
     bool is_settled;            /* As in struct rule_request. */
     uint8_t unsent, sending;    /* A bit for each Alertmanager. */
+    struct alarm_hold *holds;   /* Owned. RULE_RECEIVERS_MAX of them, once an alarm was sent. */
     char error[ERR_DETAIL_MAX]; /* The error of the last attempt, or "". */
     char *warnings;   /* Owned. The warnings of the last attempt as in its outcome, or NULL. */
     char *no_data;    /* Owned. Why the last attempt had no data, or NULL. */
@@ -107,6 +108,9 @@ MUST_CHECK bool rule_table_use(struct rule_table *table, struct rule_set *set);
 /** Forget all evaluations. */
 void rule_table_reset(struct rule_table *table);
 void rule_table_fini(struct rule_table *table);
+
+/** Forget what was sent, because the Alertmanagers have changed, and send it all again. */
+void rule_table_resend(struct rule_table *table);
 
 /** Choose the rule to evaluate next, and fill in its time and state. Returns false if none can
  * start now. */

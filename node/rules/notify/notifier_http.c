@@ -89,7 +89,8 @@ enum err notifier_http_prepare(const struct options_alertmanager *options,
 
     bytes_put_text(&request->url, url->tls ? "https://" : "http://");
     bytes_put(&request->url, url->authority.data, url->authority.size + url->path.size);
-    bytes_put(&request->url, "/api/v2/alerts", sizeof "/api/v2/alerts");
+    bytes_put_text(&request->url, request->is_get ? "/api/v2/status" : "/api/v2/alerts");
+    bytes_put_u8(&request->url, 0);
     bytes_put_text(&request->headers, "User-Agent: millraced/" MILLRACE_VERSION_TEXT "\r\n"
                                       "Content-Type: application/json\r\n");
     return err == ERR_OK ? notifier_http_check_memory(request) : err;

@@ -19,8 +19,9 @@ struct notifier_url {
     struct slice authority, path; /* Borrowed from the URL. The path has no final slash. */
 };
 
-/** A POST. All members are owned, and empty if they are not needed. */
+/** The texts are owned, and empty if they are not needed. */
 struct notifier_request {
+    bool is_get; /* Otherwise it is a POST. */
     struct bytes headers, body;
     struct bytes url, user, password, token, proxy; /* Each ends with a NUL. */
 };
@@ -35,7 +36,8 @@ MUST_CHECK enum err notifier_http_check_memory(const struct notifier_request *re
 MUST_CHECK enum err notifier_http_url(struct slice text, struct notifier_url *ret_url);
 
 /** Fill a request to an Alertmanager except for its body, with the credentials that the files
- * contain now. Fails with ERR_INVALID, ERR_IO or ERR_NO_MEMORY. */
+ * contain now. A GET requests its status, and a POST has alerts. Fails with
+ * ERR_INVALID, ERR_IO or ERR_NO_MEMORY. */
 MUST_CHECK enum err notifier_http_prepare(const struct options_alertmanager *options,
                                           const struct notifier_url *url,
                                           struct notifier_request *request);

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "node/rules/evaluate/rule_json.h"
+#include "node/rules/notify/notifier_clock.h"
 #include "node/rules/schedule/notifier_post.h"
 #include "node/settings/secret_tls.h"
 #include "node/worker/worker.h"
@@ -14,12 +15,14 @@ enum {
     PAUSE_MS = 250,
     PAUSE_MS_MAX = 10000,
     RETRY_AFTER_S_MAX = 60, /* Alerts are urgent, whatever a proxy requests. */
+    CLOCK_CHECK_MS = 60000,
 };
 
 struct notifier {
     const struct options_alertmanager *options;
     struct rule_table *table;
-    uint8_t bit; /* Its bit in `unsent` and `sending` of each rule. */
+    uint32_t position; /* In alertmanager.urls. */
+    uint8_t bit;       /* Its bit in `unsent` and `sending` of each rule. */
     struct notifier_url url;
     struct secret_tls tls; /* Empty if the URL is http://. */
     struct ruler_receiver status;
@@ -28,10 +31,14 @@ struct notifier {
     struct bytes resume; /* or within it, if this is not empty (rule_json.h). */
     struct bytes ended;  /* The resolved alerts of alarms that were dropped, as JSON. */
     uint32_t ended_count;
+    bool escapes; /* It has rejected a name that is not classic. */
+    struct notifier_clock clock;
+    uint64_t heard_ms; /* When this leader last got a response; 0: never. */
 
     /* The current request. */
     struct notifier_post post;
     uint64_t deadline_ms;
+    struct rule_json_receiver built; /* The moment at which it was built. */
     uint32_t alerts;
     uint32_t ended_sent; /* The `ended_count` when it was built. */
     uint32_t wait_s;     /* The response's Retry-After. */
@@ -43,6 +50,45 @@ static uint32_t rule_count(const struct notifier *notifier)
     return notifier->table->set != NULL ? notifier->table->set->rule_count : 0;
 }
 
+static uint64_t steady_ms(void)
+{
+    return clk_boot_ns() / (uint64_t)NS_PER_MS;
+}
+
+static struct notifier_moment moment_of(const struct notifier *notifier)
+{
+    int64_t now_ns = site_time_now(&notifier->post.worker->node->time);
+
+    return (struct notifier_moment){(now_ns > 0 ? now_ns : clk_wall_ns()) / NS_PER_MS, steady_ms()};
+}
+
+static struct rule_json_receiver receiver_of(const struct notifier *notifier)
+{
+    struct notifier_moment now = moment_of(notifier);
+
+    return (struct rule_json_receiver){.position = notifier->position,
+                                       .escapes = notifier->escapes,
+                                       .now_ms = now.site_ms,
+                                       .steady_ms = now.steady_ms,
+                                       .shift_ms = notifier_clock_shift(&notifier->clock, now)};
+}
+
+struct alarm_receivers notifier_receivers(const struct options_alertmanager *options,
+                                          const struct rule_run *run)
+{
+    struct alarm_receivers receivers = {.count = 0};
+    const char *list = options->urls;
+    struct slice url;
+
+    for (; receivers.count < RULE_RECEIVERS_MAX && rule_set_next_entry(&list, &url);
+         receivers.count++) {
+        if (run->holds != NULL)
+            receivers.released_ms[receivers.count] =
+                alarm_hold_released(&run->holds[receivers.count], steady_ms());
+    }
+    return receivers;
+}
+
 /* ---- Dropped alarms ------------------------------------------------------------------------ */
 
 static void forget_ended(struct notifier *notifier)
@@ -51,15 +97,16 @@ static void forget_ended(struct notifier *notifier)
     notifier->ended_count = notifier->ended_sent = 0;
 }
 
-void notifier_resolve_dropped(struct notifier *notifier, const struct rule_set *next,
-                              int64_t now_ms)
+void notifier_resolve_dropped(struct notifier *notifier, const struct rule_set *next)
 {
+    struct rule_json_receiver receiver = receiver_of(notifier);
+
     for (uint32_t i = 0; i < rule_count(notifier); i++) {
         const struct rule *rule = &notifier->table->set->rules[i];
 
         if (rule_set_is_alarm(rule) && rule_set_find(next, RULE_KEY_RULE, rule->id) == RULE_NONE)
             notifier->ended_count +=
-                rule_json_resolve(notifier->table, i, now_ms, &notifier->ended);
+                rule_json_resolve(notifier->table, i, &receiver, &notifier->ended);
     }
     if (notifier->ended.failed)
         forget_ended(notifier);
@@ -71,6 +118,21 @@ bool notifier_is_resolving(const struct notifier *notifier)
 }
 
 /* ---- The end of a request ------------------------------------------------------------------ */
+
+static bool has_unsent(const struct notifier *notifier)
+{
+    for (uint32_t i = 0; i < rule_count(notifier); i++) {
+        if (notifier->table->rules[i].unsent & notifier->bit)
+            return true;
+    }
+    return notifier->resume.size > 0 || notifier_is_resolving(notifier);
+}
+
+static void pause_requests(struct notifier *notifier)
+{
+    notifier->pause_ms = backoff_next(notifier->pause_ms, PAUSE_MS, PAUSE_MS_MAX);
+    notifier->next_ms = worker_now_ms() + notifier->pause_ms;
+}
 
 static void note_outcome(struct notifier *notifier, enum err err)
 {
@@ -91,15 +153,29 @@ static void note_outcome(struct notifier *notifier, enum err err)
                  status->error);
     }
     status->failures++;
-    notifier->pause_ms = backoff_next(notifier->pause_ms, PAUSE_MS, PAUSE_MS_MAX);
-    notifier->next_ms = worker_now_ms() + notifier->pause_ms;
+    pause_requests(notifier);
 }
 
 static enum err check(struct notifier_post *post, const struct http_transfer_response *response)
 {
     struct notifier *notifier = CONTAINER_OF(post, struct notifier, post);
-    enum err err = notifier_http_check(response);
+    bool has_wrong_times =
+        notifier_clock_take(&notifier->clock, http_headers_date_s(response->head),
+                            notifier->built.steady_ms, moment_of(notifier));
+    enum err err;
 
+    notifier->heard_ms = worker_now_ms();
+    if (post->request.is_get) /* A proxy may let only alerts pass. */
+        return has_unsent(notifier) ? ERR_CANCELED : ERR_OK;
+    err = notifier_http_check(response);
+    if (err == ERR_INVALID && !notifier->escapes && strstr(err_detail(), "invalid name") != NULL) {
+        notifier->escapes = true;
+        return ERR_CANCELED;
+    }
+    if (err == ERR_OK && has_wrong_times) {
+        pause_requests(notifier); /* A load balancer may have servers with different clocks. */
+        return ERR_CANCELED;
+    }
     notifier->wait_s = err != ERR_OK ? http_headers_retry_after_s(response->head) : 0;
     notifier->is_rejected = err == ERR_INVALID;
     return err;
@@ -117,12 +193,18 @@ static void done(struct notifier_post *post, enum err err)
         note_outcome(notifier, err);
     if (wait_s > 0 && until_ms > notifier->next_ms)
         notifier->next_ms = until_ms;
+    if (post->request.is_get)
+        return;
     if ((err == ERR_OK || notifier->is_rejected) && notifier->ended_sent == notifier->ended_count)
         forget_ended(notifier);
     for (uint32_t i = 0; i < rule_count(notifier); i++) {
         struct rule_run *run = &notifier->table->rules[i];
 
-        if (err != ERR_OK && !notifier->is_rejected && (run->sending & notifier->bit)) {
+        if (!(run->sending & notifier->bit))
+            continue;
+        if (run->holds != NULL)
+            (err == ERR_OK ? alarm_hold_accept : alarm_hold_fail)(&run->holds[notifier->position]);
+        if (err != ERR_OK && !notifier->is_rejected) {
             run->unsent |= notifier->bit;
             bytes_fini(&notifier->resume);
         }
@@ -134,9 +216,20 @@ static void done(struct notifier_post *post, enum err err)
 
 static void add_rule(struct notifier *notifier, uint32_t at)
 {
-    notifier->table->rules[at].sending |= notifier->bit;
+    struct rule_run *run = &notifier->table->rules[at];
+    struct bytes *body = &notifier->post.request.body;
+
+    if (run->holds == NULL && rule_set_is_alarm(&notifier->table->set->rules[at])) {
+        run->holds = calloc(RULE_RECEIVERS_MAX, sizeof *run->holds);
+        body->failed |= run->holds == NULL;
+    }
+    run->sending |= notifier->bit;
+    if (run->holds != NULL && notifier->resume.size == 0)
+        alarm_hold_begin(&run->holds[notifier->position], run->known_ms);
     notifier->alerts +=
-        rule_json_notify(notifier->table, at, &notifier->resume, &notifier->post.request.body);
+        rule_json_notify(notifier->table, at, &notifier->built, &notifier->resume, body);
+    if (run->holds != NULL && notifier->resume.size == 0)
+        alarm_hold_finish(&run->holds[notifier->position], notifier->built.steady_ms);
     notifier->resume_id = notifier->table->set->rules[at].id;
 }
 
@@ -170,6 +263,9 @@ static enum err build(struct notifier_post *post)
 {
     struct notifier *notifier = CONTAINER_OF(post, struct notifier, post);
 
+    notifier->built = receiver_of(notifier);
+    if (post->request.is_get)
+        return notifier_http_prepare(notifier->options, &notifier->url, &post->request);
     /* Add the unsent rules to the body until it is full. The search starts after the rule that was
      * sent last, so that a rule with many alerts cannot starve the others. */
     build_body(notifier);
@@ -181,13 +277,14 @@ static enum err build(struct notifier_post *post)
     return notifier_http_prepare(notifier->options, &notifier->url, &post->request);
 }
 
-static bool has_unsent(const struct notifier *notifier)
+/* Whether the clock may have been set since the last response, so that its warning is outdated.
+ * A failed request for the status is retried too, since only a response clears its error. */
+static bool is_clock_due(const struct notifier *notifier, uint64_t now_ms)
 {
-    for (uint32_t i = 0; i < rule_count(notifier); i++) {
-        if (notifier->table->rules[i].unsent & notifier->bit)
-            return true;
-    }
-    return notifier->resume.size > 0 || notifier_is_resolving(notifier);
+    if (notifier->post.request.is_get && notifier->status.error[0] != '\0')
+        return true;
+    return llabs(notifier->status.shift_ms) > NOTIFIER_CLOCK_WARNING_MS &&
+           now_ms >= notifier->heard_ms + CLOCK_CHECK_MS;
 }
 
 bool notifier_is_idle(const struct notifier *notifier)
@@ -207,16 +304,22 @@ void notifier_tick(struct notifier *notifier, bool is_active, uint64_t now_ms)
         notifier_post_end(&notifier->post, ERR_CANCELED);
         forget_ended(notifier);
         notifier->status.error[0] = '\0';
-        notifier->next_ms = notifier->pause_ms = 0;
+        notifier->next_ms = notifier->pause_ms = notifier->heard_ms = 0;
+        notifier->clock = (struct notifier_clock){.has_date = false};
+        notifier->status.shift_ms = 0;
+        notifier->escapes = false;
         return;
     }
+    notifier->status.shift_ms = receiver_of(notifier).shift_ms;
     if (notifier->post.is_open && now_ms > notifier->deadline_ms)
         notifier_post_end(&notifier->post,
                           err_set(ERR_TIMEOUT,
                                   "no response within alertmanager.timeout (%" PRIu32 " ms)",
                                   notifier->options->timeout_ms));
-    if (!notifier_is_idle(notifier) || now_ms < notifier->next_ms || !has_unsent(notifier))
+    if (!notifier_is_idle(notifier) || now_ms < notifier->next_ms ||
+        !(has_unsent(notifier) || is_clock_due(notifier, now_ms)))
         return;
+    notifier->post.request.is_get = notifier->heard_ms == 0 || !has_unsent(notifier);
     notifier->deadline_ms = now_ms + notifier->options->timeout_ms;
     notifier->alerts = notifier->wait_s = 0;
     notifier->is_rejected = false;
@@ -290,6 +393,7 @@ enum err notifier_open(const struct options_alertmanager *options, struct worker
         notifier->post.worker = worker;
         notifier->post.ops = &ops;
         notifier->table = table;
+        notifier->position = *count;
         notifier->bit = (uint8_t)(1U << *count);
         notifiers[(*count)++] = notifier;
         err = prepare(notifier, url);

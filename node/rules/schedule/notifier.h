@@ -5,6 +5,12 @@
  * its steps. After a failure, the rules are `unsent` again. The next request then follows after a
  * pause that doubles up to 10 s, or after the response's Retry-After, up to a minute.
  *
+ * Times are sent on the Alertmanager's clock (notifier_clock.h). So a leader requests its status
+ * before the first alert, and every minute while the clocks differ enough for a warning. Any
+ * response will do. Alerts count as unsent if their response shows that their times were wrong.
+ *
+ * Alertmanager before 0.27 takes only classic names. Others are escaped once it rejects one.
+ *
  * Memory   A request ends with the alert that takes it beyond 256 KiB.
  * Thread   That of worker 0.
  */
@@ -38,10 +44,14 @@ void notifier_free(struct notifier *notifier);
 void notifier_tick(struct notifier *notifier, bool is_active, uint64_t now_ms);
 const struct ruler_receiver *notifier_status(const struct notifier *notifier);
 
+/** What the next evaluation of a rule must know. An Alertmanager counts even if this node cannot
+ * use its settings, since another node may. */
+struct alarm_receivers notifier_receivers(const struct options_alertmanager *options,
+                                          const struct rule_run *run);
+
 /** Call it before the table switches to the set `next`. The alerts of the alarms that this lacks
  * are sent as resolved, up to one batch. The others expire, as do those of other rules. */
-void notifier_resolve_dropped(struct notifier *notifier, const struct rule_set *next,
-                              int64_t now_ms);
+void notifier_resolve_dropped(struct notifier *notifier, const struct rule_set *next);
 /** Whether it has yet to send such alerts. */
 bool notifier_is_resolving(const struct notifier *notifier);
 

@@ -1,7 +1,9 @@
 #include "node/rules/schedule/notifier_flows.h"
 
 #include <stdio.h>
+#include <stdlib.h>
 
+#include "node/rules/notify/notifier_clock.h"
 #include "node/rules/schedule/ruler_status.h"
 #include "node/worker/worker.h"
 
@@ -62,6 +64,16 @@ static void take_unsent(const struct ruler_webhook *unsent, flow_fn take, void *
     take(ctx, &flow);
 }
 
+static void warn_of_clock(struct flow *flow, int64_t shift_ms)
+{
+    flow_set_text(flow->warning,
+                  "the site's clock is %lld s %s this Alertmanager's; alerts make up for that, but "
+                  "the times of rows may be wrong",
+                  llabs(shift_ms) / 1000, shift_ms > 0 ? "behind" : "ahead of");
+    if (!flow_has_stopped(flow))
+        flow_set_text(flow->remedy, "set the clock that is wrong, best with NTP");
+}
+
 void notifier_flows(flow_fn take, void *ctx)
 {
     struct rule_set *set = ruler_status_take_set();
@@ -81,6 +93,8 @@ void notifier_flows(flow_fn take, void *ctx)
         flow_set_text(flow.remedy, "check that Alertmanager, and the settings alertmanager.*");
         set_state(&flow, &each->progress, each->error);
         flow.has_succeeded = each->sent > 0;
+        if (llabs(each->shift_ms) > NOTIFIER_CLOCK_WARNING_MS)
+            warn_of_clock(&flow, each->shift_ms);
         take(ctx, &flow);
     }
     rule_set_unref(set);

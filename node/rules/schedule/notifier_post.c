@@ -145,7 +145,7 @@ static enum err begin(struct notifier_post *post)
                                         .ctx = post,
                                         .url = given(&request->url),
                                         .headers = bytes_text(&request->headers),
-                                        .is_post = true,
+                                        .is_post = !request->is_get,
                                         .body = bytes_text(&request->body),
                                         .user = given(&request->user),
                                         .password = given(&request->password),

@@ -21,6 +21,7 @@ struct ruler_receiver {
     struct ruler_progress progress;
     char url[NOTIFIER_URL_MAX];
     uint64_t sent, failures;    /* Alerts that were sent, and requests that failed. */
+    int64_t shift_ms;           /* How far its clock is ahead of the site's. */
     char error[ERR_DETAIL_MAX]; /* The error of the last request, or "". */
 };
 

@@ -79,10 +79,11 @@ function seriesLabelsOf({alertname, alarm: id, rule_database: database, ...label
 const choiceOfAlarm = ({table, field, tags = {}}) =>
   ({table, fields: [field], tags: new Map(Object.entries(tags).map(([tag, value]) => [tag, [value]]))});
 
-// As a label, a tag has underscores in place of other signs, and more at its end if its name is taken.
+// As a label, a tag may have underscores in place of other signs, and more at its end if its name is taken. Names in
+// other scripts are converted alike, so two own ones must be equal.
 const labelKey = tag => tag.replace(/\W/gu, '_').replace(/^\d/, '_$&').replace(/_+$/, '');
-const valuesAt = (pairs, tag) =>
-  [...pairs].filter(([name]) => labelKey(name) == labelKey(tag)).flatMap(pair => pair[1]);
+const isSameTag = (a, b) => [a, b].every(name => /[^ -~]/.test(name)) ? a == b : labelKey(a) == labelKey(b);
+const valuesAt = (pairs, tag) => [...pairs].filter(([name]) => isSameTag(name, tag)).flatMap(pair => pair[1]);
 
 // The values that a tag has in a line or a reading, or none if they are not known. PromQL keeps the name of a metric
 // only together with all its labels.

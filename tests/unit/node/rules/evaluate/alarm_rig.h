@@ -39,6 +39,7 @@ static struct site {
     int64_t oldest_ns; /* The earliest time that the last evaluation has read. */
     bool is_settled, restores, searches, fails_writes, is_full, was_off;
     int64_t returned_ms;
+    struct alarm_receivers receivers;
 } site;
 
 static inline void set_up(void)
@@ -162,6 +163,7 @@ static inline void evaluate(int64_t time_ms)
                                    .is_settled = site.is_settled,
                                    .follows_outage = site.was_off,
                                    .returned_ms = site.returned_ms,
+                                   .receivers = site.receivers,
                                    .searches = !site.is_settled || site.searches,
                                    .state_bytes_max = 1 << 20,
                                    .plain_tables = "",

@@ -137,6 +137,92 @@ Test(alarm_state, an_alarm_that_fails_after_a_failover_still_has_its_alerts)
     cr_assert_eq(rule_state_phase(&alert), RULE_FIRING);
 }
 
+Test(alarm_state, a_resolved_alert_stays_while_it_is_owed_to_any_alertmanager)
+{
+    store_alarm(HOT);
+    site.receivers.count = 3;
+    write_at("a", 1, "temp=300");
+    write_at("a", 2, "temp=20");
+    cr_assert_eq(phase_at(10 * SECOND), RULE_FIRING);
+    cr_assert_eq(phase_at(20 * SECOND), RULE_INACTIVE);
+    site.receivers.released_ms[1] = START + 10 * SECOND;
+    cr_assert(phase_at(DAY) == RULE_INACTIVE && site.outcome.has_transition);
+    site.receivers.released_ms[1] = 0;
+    fail_over();
+    cr_assert_eq(phase_at(30 * DAY), RULE_INACTIVE);
+    cr_assert(alert_of("a").owed == 5 && alert_of("a").ms[RULE_FIRED] == START + 10 * SECOND);
+    cr_assert_str_eq(annotation("summary"), "temp of oven (id=a) is 300, above 250.");
+
+    site.receivers = (struct alarm_receivers){.count = 2, .released_ms = {START + DAY}};
+    (void)phase_at(31 * DAY);
+    cr_assert(alert_of("a").owed == 0 && alert_of("a").ms[RULE_RESOLVED] == START + 20 * SECOND);
+    fail_over();
+    (void)phase_at(32 * DAY);
+    cr_assert_eq(alert_of("a").ms[RULE_FIRED], 0);
+}
+
+Test(alarm_state, tags_in_other_scripts_keep_their_names)
+{
+    store_alarm(HOT);
+    write_at("a,Größe=1,x.y=2", 0, "temp=300");
+    write_at("b,цех=1", 0, "temp=20");
+    write_at("b,зал=1", 0, "temp=20");
+    cr_assert_eq(phase_at(0), RULE_FIRING);
+    cr_assert_str_eq(annotation("summary"),
+                     "temp of oven (Größe=1, id=a, x_y=2) is 300, above 250.");
+}
+
+/* Make the state that a checkpoint with the converted name gives. */
+static void convert_names(void)
+{
+    struct bytes state = {0}, labels = {0};
+    struct slice rest = bytes_slice(&site.state);
+
+    for (struct rule_alert alert; rule_state_next(&rest, &alert); bytes_clear(&labels)) {
+        for (struct tag each; promql_labels_next(&alert.labels, &each);)
+            rule_set_label(&labels, slice_is(each.name, "цех") ? slice_from_text("___") : each.name,
+                           each.value);
+        alert.labels = bytes_text(&labels);
+        rule_state_put(&state, &alert);
+    }
+    cr_assert_eq(rule_state_sort(&state), ERR_OK);
+    bytes_fini(&labels);
+    bytes_fini(&site.state);
+    site.state = state;
+}
+
+Test(alarm_state, an_alert_with_a_converted_name_hands_over_to_the_own_name)
+{
+    struct slice rest;
+    uint32_t firing = 0;
+
+    store_alarm(HOT ",\"deadband\":10");
+    write_at("a,цех=1", 0, "temp=300");
+    write_at("a,цех=1", 1, "temp=245");
+    cr_assert_eq(phase_at(SECOND), RULE_FIRING);
+    convert_names();
+    cr_assert_eq(phase_at(60 * MINUTE), RULE_INACTIVE); /* The old name is sorted first. */
+    rest = bytes_slice(&site.state);
+    for (struct rule_alert alert; rule_state_next(&rest, &alert);)
+        firing += rule_state_phase(&alert) == RULE_FIRING;
+    cr_assert_eq(firing, 1);
+}
+
+Test(alarm_state, a_dismissal_with_a_converted_name_still_applies)
+{
+    store_alarm(HOT ",\"dismissed\":[{\"labels\":{\"___\":\"1\",\"id\":\"a\"},\"time_ms\":%" PRId64
+                    "}]",
+                START + SECOND);
+    write_at("a,цех=1", 0, "temp=300");
+    for (int minute = 1; minute < 3; minute++) {
+        (void)phase_at(minute * MINUTE);
+        cr_assert_not(site.outcome.has_transition);
+    }
+    write_at("a,цех=1", 3 * MINUTE, "temp=300");
+    (void)phase_at(3 * MINUTE);
+    cr_assert(site.outcome.has_transition);
+}
+
 static void fire_and_lose(void (*lose)(void))
 {
     store_alarm(HOT);

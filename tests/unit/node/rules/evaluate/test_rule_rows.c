@@ -129,7 +129,8 @@ Test(rule_rows, restoring_finds_checkpoints_that_are_newer_than_the_evaluation_t
 
 Test(rule_rows, the_checkpoint_of_an_alarm_has_its_track)
 {
-    static const char *const names[] = {"seen", "nanos", "since", "status", "began", "ended"};
+    static const char *const names[] = {"seen",  "nanos", "since", "status",
+                                        "began", "ended", "owed"};
     double stored[RULE_ROWS_ALARM_FIELDS] = {9000, 5000,          7000, 0,    0,
                                              2.5,  1767000000000, 1,    5000, 6};
     struct bytes labels = {0};
