@@ -81,7 +81,8 @@ def test_an_invitation_is_for_one_kind_and_id(site, monkeypatch, kind, node_id, 
 
 
 @pytest.mark.parametrize("command", ["role drop {}", "token drop {}", "role set {} reader --db a",
-                                     "role set {} reader,writer --db a --db b --connections 1", "role set {} reader"])
+                                     "role set {} reader,writer --db a --db b --connections 1",
+                                     "role set {} reader --all-databases"])
 def test_a_run_keeps_what_an_admin_has_taken_away(site, tmp_path, command):
     name = tmp_path.name[-20:]
     client = {"name": name, "roles": ["reader", "writer"], "databases": ["a", "b"]}

@@ -73,6 +73,7 @@ EXAMPLES = """
 """
 
 LIMITS = ("rows_per_second", "bytes_per_second", "series_per_minute", "connections")
+LIFTS = {"databases": "--all-databases", "tag": "--no-tag"}
 TOKENS_MAX = 2
 ETC = pathlib.Path("/etc/millrace")
 Grant = dict[str, Any]
@@ -148,7 +149,11 @@ class Access:
                                  "Make them equal, in the inventory or with 'millrace role set'.")
             return
         if present != wanted:
-            self.change("role", "set", name, ",".join(wanted["roles"]),
+            lifts = [option for key, option in LIFTS.items() if present and present[key] and not wanted[key]]
+            # Release 0.14.0 lacks these options, and lifts whatever is not named.
+            if lifts and lifts[0] not in self.admin("role", "--help"):
+                lifts = []
+            self.change("role", "set", name, ",".join(wanted["roles"]), *lifts,
                         *(f"--db={database}" for database in wanted["databases"]),
                         *([f"--tag={wanted['tag']}"] if wanted["tag"] else []),
                         *(f"--{limit.replace('_', '-')}={value}" for limit, value in wanted["limits"].items()))

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <unistd.h>
 
+#include "client/cli/admin/cli_token_list.h"
 #include "client/cli/common/cli.h"
 #include "client/cli/read/name_list.h"
 #include "client/common/net/token.h"
@@ -26,6 +27,7 @@ struct enrollment {
     struct millrace *m;          /* Borrowed. */
     struct access_order request; /* Without its batch. */
     enum cli_enroll_existing existing;
+    bool checks_lifetimes; /* A new token could outlast the one that it follows. */
     struct name_list names;
     struct device *devices; /* Owned. One for each name. */
     uint32_t skipped, sent;
@@ -80,22 +82,40 @@ static void check_client(void *ctx, const struct access_info *client)
         err_save(&job->conflict, err_wrap(err, "line %u", job->names.entries[at].line));
 }
 
+/* The tokens of a batch have one lifetime, so they cannot keep those of their clients. */
+static void check_lifetime(void *ctx, const struct access_list_tokens *client, uint32_t now_s)
+{
+    struct enrollment *job = ctx;
+    uint32_t at = name_list_find(&job->names, client->name);
+
+    (void)now_s;
+    if (at != KEY_INDEX_NONE && job->conflict.code == ERR_OK &&
+        access_list_lifetime_s(client->dates, client->count) != 0)
+        err_save(&job->conflict,
+                 err_set(ERR_INVALID,
+                         "line %u: the token of %s has an expiry; give the new one --expires "
+                         "DURATION, or --expires never",
+                         job->names.entries[at].line, job->names.entries[at].name));
+}
+
 static int check_existing(struct enrollment *job)
 {
     struct slice page[ACCESS_PAGE_MAX];
+    enum millrace_code got =
+        job->checks_lifetimes ? cli_token_list_each(job->m, check_lifetime, job) : MILLRACE_OK;
 
-    for (uint32_t at = 0; at < job->names.count;) {
-        enum millrace_code got;
+    for (uint32_t at = 0;
+         at < job->names.count && got == MILLRACE_OK && job->conflict.code == ERR_OK;) {
         uint32_t count = 0;
 
         while (at < job->names.count && count < ACCESS_PAGE_MAX)
             page[count++] = slice_from_text(job->names.entries[at++].name);
         got = client_access_find(job->m, page, count, check_client, job);
-        if (got != MILLRACE_OK)
-            return cli_failed(COMMAND, job->m, got);
-        if (job->conflict.code != ERR_OK)
-            return cli_error(COMMAND, CLI_FAILED, "nothing was changed: %s", job->conflict.detail);
     }
+    if (got != MILLRACE_OK)
+        return cli_failed(COMMAND, job->m, got);
+    if (job->conflict.code != ERR_OK)
+        return cli_error(COMMAND, CLI_FAILED, "nothing was changed: %s", job->conflict.detail);
     return CLI_OK;
 }
 
@@ -235,11 +255,13 @@ static int enroll_names(struct enrollment *job, FILE *out)
 }
 
 int cli_enroll(struct millrace *m, const char *path, const struct access_order *permissions,
-               enum cli_enroll_existing existing, FILE *out)
+               enum cli_enroll_existing existing, bool has_lifetime, FILE *out)
 {
     struct enrollment job = {.m = m, .request = *permissions, .existing = existing};
     int code;
 
+    job.checks_lifetimes =
+        !has_lifetime && (existing == CLI_ENROLL_ADD || existing == CLI_ENROLL_REPLACE);
     job.names.reads_tokens = existing != CLI_ENROLL_REPLACE;
     code = read_names(&job.names, path);
     job.request.op = existing == CLI_ENROLL_REPLACE ? ACCESS_REENROLL

@@ -24,8 +24,9 @@
 enum cli_enroll_existing { CLI_ENROLL_FAIL, CLI_ENROLL_SKIP, CLI_ENROLL_ADD, CLI_ENROLL_REPLACE };
 
 /** Enroll the names in `path` ("-": standard input) with the roles, databases and limits of
- * `permissions`, and print their tokens to `out`. Reports errors, and returns an exit code. */
+ * `permissions`, and print their tokens to `out`. `has_lifetime` says that the operator has
+ * chosen their lifetime, even if they never expire. Reports errors, and returns an exit code. */
 int cli_enroll(struct millrace *m, const char *path, const struct access_order *permissions,
-               enum cli_enroll_existing existing, FILE *out);
+               enum cli_enroll_existing existing, bool has_lifetime, FILE *out);
 
 #endif

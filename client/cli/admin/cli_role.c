@@ -14,24 +14,26 @@
 #include "storage/base/clk.h"
 
 static const char usage[] =
-    "millrace role set NAME ROLE[,ROLE] [options]      create a client or replace its permissions\n"
+    "millrace role set NAME ROLE[,ROLE] [options]      create a client or change its permissions\n"
     "millrace role enroll FILE ROLE[,ROLE] [options]   create many clients, each with a token\n"
     "millrace role drop NAME                           remove the client and revoke its tokens\n"
     "millrace role list [--json]                       list all clients\n"
     "\n" CLI_NODE_HELP
     "  --db DB                 set, enroll: allow only this database; repeat it for more\n"
-    "                          (default: all)\n"
+    "  --all-databases         set: allow all databases, as is the default for a new client\n"
     "  --tag NAME=VALUE        set: make the client an uplink, limited to series with this tag\n"
+    "  --no-tag                set: lift that limit\n"
     "  --rows-per-second N     set, enroll: rate limit for rows written\n"
     "  --bytes-per-second N    set, enroll: rate limit for bytes of blocks or line protocol\n"
     "  --series-per-minute N   set, enroll: rate limit for new series\n"
     "  --connections N         set, enroll: maximum number of open connections\n"
     "  --existing WHAT         enroll: skip the clients that have a token, add a second one, or\n"
     "                          replace their tokens with new ones (default: fail)\n"
-    "  --expires DURATION      enroll: refuse the tokens after this time, such as 90d\n"
+    "  --expires DURATION      enroll: refuse the tokens after this time, such as 90d, or never\n"
     "  --json                  list: print a JSON object\n"
     "\n"
-    "Each node enforces the limits separately. A limit that is 0 or omitted means no limit.\n"
+    "set keeps the databases, the tag and each limit whose option is omitted. A limit of 0 means\n"
+    "no limit. Each node enforces the limits separately.\n"
     "\n"
     "ROLE  reader may query, writer may write rows, and admin may do everything in all databases.\n"
     "      editor may query, and change the dashboards and alarms of its databases.\n"
@@ -56,14 +58,16 @@ static const char usage[] =
     "  millrace role set ship-7 writer --db fleet --tag site=ship-7\n"
     "\n" CLI_EXIT_HELP;
 
+#define LIMIT_OMITTED UINT64_MAX
+
 struct arguments {
     struct millrace_options connect;
     struct bytes databases;
     const char *tag;
-    uint64_t limits[ACCESS_LIMITS];
+    uint64_t limits[ACCESS_LIMITS]; /* LIMIT_OMITTED: its option was not given. */
     enum cli_enroll_existing existing;
     int64_t lifetime_ns;
-    bool json;
+    bool json, all_databases, no_tag;
 };
 
 /* ---- Listing ------------------------------------------------------------------------------- */
@@ -218,25 +222,6 @@ uint8_t cli_role_parse(const char *text)
     }
 }
 
-/* `set` replaces everything, so an option that is left out lifts a restriction. */
-static void warn_of_lifted(void *ctx, const struct access_info *client)
-{
-    const struct access_order *order = ctx;
-
-    if (client->databases.size > 0 && order->databases.size == 0)
-        cli_error("role", 0,
-                  "warning: %s was restricted to some databases; without --db it has access to all",
-                  order->name.data);
-    if (client->tag.size > 0 && order->tag.size == 0)
-        cli_error("role", 0,
-                  "warning: %s was bound to a tag; without --tag it may write any series",
-                  order->name.data);
-    for (enum access_limit i = 0; i < ACCESS_LIMITS; i++)
-        if (client->limits[i] != 0 && order->limits[i] == 0)
-            cli_error("role", 0, "warning: this removes the limit %s of %s", access_limit_name(i),
-                      order->name.data);
-}
-
 static bool has_database(const struct millrace_database *all, size_t count, struct slice name)
 {
     for (size_t i = 0; i < count; i++) {
@@ -267,17 +252,68 @@ static void warn_of_missing(struct millrace *m, struct slice databases)
     free(all);
 }
 
-static int change(struct millrace *m, struct access_order order, const char *name)
-{
-    struct bytes response = {0};
-    enum millrace_code got;
+/* ACCESS_SET replaces all restrictions, so it has to repeat those that are to stay. */
+struct update {
+    const struct arguments *arguments;
+    struct access_order order;
+    struct bytes databases, tag; /* Owned. Those that are kept. */
+};
 
-    order.name = slice_from_text(name);
-    if (order.op == ACCESS_SET)
-        (void)client_access_get(m, order.name, warn_of_lifted, &order);
-    got = client_access(m, &order, &response);
+static void keep_restrictions(void *ctx, const struct access_info *client)
+{
+    struct update *update = ctx;
+    struct access_order *order = &update->order;
+
+    if (order->databases.size == 0 && !update->arguments->all_databases) {
+        bytes_put(&update->databases, client->databases.data, client->databases.size);
+        order->databases = bytes_text(&update->databases);
+    }
+    if (order->tag.size == 0 && !update->arguments->no_tag) {
+        bytes_put(&update->tag, client->tag.data, client->tag.size);
+        order->tag = bytes_text(&update->tag);
+    }
+    for (enum access_limit i = 0; i < ACCESS_LIMITS; i++)
+        if (update->arguments->limits[i] == LIMIT_OMITTED)
+            order->limits[i] = client->limits[i];
+}
+
+static int check_kept(const struct update *update)
+{
+    const char *name = update->order.name.data;
+
+    if (update->databases.failed || update->tag.failed)
+        return cli_error("role", CLI_FAILED, "no memory for the restrictions of %s", name);
+    if (update->databases.size > 0 && (update->order.roles & ACCESS_ADMIN) != 0)
+        return cli_error("role", CLI_FAILED,
+                         "%s is restricted to some databases, which an admin cannot be; add "
+                         "--all-databases to lift that",
+                         name);
+    if (update->tag.size > 0 && update->order.roles != ACCESS_WRITER)
+        return cli_error("role", CLI_FAILED,
+                         "%s is bound to a tag, which needs the role writer alone; add --no-tag to "
+                         "lift that",
+                         name);
+    return CLI_OK;
+}
+
+static int change(struct millrace *m, const struct arguments *arguments, struct access_order order,
+                  const char *name)
+{
+    struct update update = {.arguments = arguments, .order = order};
+    struct bytes response = {0};
+    enum millrace_code got = MILLRACE_OK;
+    int code;
+
+    update.order.name = slice_from_text(name);
+    if (order.op == ACCESS_SET && access_is_name(update.order.name))
+        got = client_access_get(m, update.order.name, keep_restrictions, &update);
+    code = got == MILLRACE_OK ? check_kept(&update) : cli_failed("role", m, got);
+    if (code == CLI_OK && (got = client_access(m, &update.order, &response)) != MILLRACE_OK)
+        code = cli_failed("role", m, got);
     bytes_fini(&response);
-    return got == MILLRACE_OK ? CLI_OK : cli_failed("role", m, got);
+    bytes_fini(&update.tag);
+    bytes_fini(&update.databases);
+    return code;
 }
 
 /* `operand` is the NAME or the FILE. */
@@ -292,9 +328,10 @@ static int run(const struct arguments *arguments, const struct access_order *ord
     if (order->op == ACCESS_PAGE)
         code = list(m, arguments->json);
     else if (order->op == ACCESS_ENROLL)
-        code = cli_enroll(m, operand, order, arguments->existing, stdout);
+        code = cli_enroll(m, operand, order, arguments->existing,
+                          cli_option_given("expires ") != NULL, stdout);
     else
-        code = change(m, *order, operand);
+        code = change(m, arguments, *order, operand);
     if (code == CLI_OK)
         warn_of_missing(m, order->databases);
     millrace_close(m);
@@ -326,10 +363,16 @@ static int run_words(const struct arguments *arguments, int count, char **words)
         return cli_usage("role", "--db and limits apply only to set and enroll");
     if (order.op != ACCESS_ENROLL && cli_option_given("existing "))
         return cli_usage("role", "--existing applies only to enroll");
-    if (order.op != ACCESS_ENROLL && arguments->lifetime_ns != 0)
+    if (order.op != ACCESS_ENROLL && cli_option_given("expires "))
         return cli_usage("role", "--expires applies only to enroll and to millrace token add");
     if (order.op != ACCESS_PAGE && arguments->json)
         return cli_usage("role", "--json applies only to list");
+    if (order.op != ACCESS_SET && (arguments->all_databases || arguments->no_tag))
+        return cli_usage("role", "--all-databases and --no-tag apply only to set");
+    if (arguments->all_databases && order.databases.size > 0)
+        return cli_usage("role", "give either --db or --all-databases");
+    if (arguments->no_tag && arguments->tag != NULL)
+        return cli_usage("role", "give either --tag or --no-tag");
     if (arguments->tag != NULL) {
         struct tag tag;
 
@@ -340,7 +383,8 @@ static int run_words(const struct arguments *arguments, int count, char **words)
             return cli_usage("role", "invalid --tag \"%s\": " ACCESS_TAG_RULE, arguments->tag);
     }
     order.lifetime_s = (uint32_t)(arguments->lifetime_ns / NS_PER_S);
-    memcpy(order.limits, arguments->limits, sizeof order.limits);
+    for (enum access_limit i = 0; i < ACCESS_LIMITS; i++)
+        order.limits[i] = arguments->limits[i] == LIMIT_OMITTED ? 0 : arguments->limits[i];
     return run(arguments, &order, count > 1 ? words[1] : "");
 }
 
@@ -378,7 +422,9 @@ int cli_role(int argc, char **argv)
     const struct cli_option options[] = {
         CLI_NODE_OPTION(&arguments.connect),
         {"db", .parse = parse_database, .repeats = true, .ctx = &arguments.databases},
+        {"all-databases", .flag = &arguments.all_databases},
         {"tag", .text = &arguments.tag},
+        {"no-tag", .flag = &arguments.no_tag},
         {"rows-per-second", .parse = parse_limit, .ctx = &arguments.limits[ACCESS_ROWS]},
         {"bytes-per-second", .parse = parse_limit, .ctx = &arguments.limits[ACCESS_BYTES]},
         {"series-per-minute", .parse = parse_limit, .ctx = &arguments.limits[ACCESS_SERIES]},
@@ -388,8 +434,11 @@ int cli_role(int argc, char **argv)
         {"json", .flag = &arguments.json},
         {0},
     };
-    int code = cli_option_parse("role", usage, options, &argc, &argv);
+    int code;
 
+    for (enum access_limit i = 0; i < ACCESS_LIMITS; i++)
+        arguments.limits[i] = LIMIT_OMITTED;
+    code = cli_option_parse("role", usage, options, &argc, &argv);
     if (code == CLI_OK)
         code = run_words(&arguments, argc, argv);
     bytes_fini(&arguments.databases);

@@ -17,8 +17,8 @@ static const char usage[] =
     "millrace token drop NAME               revoke an expired token, or else the older one\n"
     "millrace token list [NAME] [--json]    list the creation, last use and expiry of tokens\n"
     "\n"
-    "  --expires DURATION      add: refuse the token after this time, such as 90d (default: "
-    "never)\n"
+    "  --expires DURATION      add: refuse the token after this time, such as 90d, or never\n"
+    "                          (default: the lifetime of the client's newest token, or never)\n"
     "  --json                  list: print a JSON object\n"
     "  --role ROLE[,...]       add: first create the client with these roles, if it is "
     "missing\n" CLI_SITE_HELP "\n"
@@ -67,22 +67,6 @@ static int create_client(struct millrace *m, struct slice name, uint8_t roles, b
     return got == MILLRACE_OK ? CLI_OK : cli_failed("token", m, got);
 }
 
-static int add(struct millrace *m, const char *name, uint8_t roles, uint32_t lifetime_s)
-{
-    int code =
-        roles != 0 ? create_client(m, slice_from_text(name), roles, lifetime_s != 0) : CLI_OK;
-    char token[CLIENT_ACCESS_TOKEN];
-    enum millrace_code got;
-
-    if (code != CLI_OK)
-        return code;
-    got = client_access_token(m, name, lifetime_s, token);
-    if (got != MILLRACE_OK)
-        return cli_failed("token", m, got);
-    puts(token);
-    return CLI_OK;
-}
-
 /* A page of dates begins after a name, so this finds the last possible one before `name`. */
 static struct slice name_before(struct slice name, char buffer[ACCESS_NAME_MAX])
 {
@@ -118,6 +102,33 @@ static enum millrace_code find_tokens(struct millrace *m, struct slice name,
     }
     bytes_fini(&response);
     return got;
+}
+
+/* Without --expires, a rotation must not turn access for a time into access for good. */
+static int add(struct millrace *m, const char *name, uint8_t roles, uint32_t lifetime_s)
+{
+    struct slice client = slice_from_text(name);
+    int code = roles != 0 ? create_client(m, client, roles, lifetime_s != 0) : CLI_OK;
+    struct access_list_tokens tokens = {0};
+    char token[CLIENT_ACCESS_TOKEN];
+    enum millrace_code got = MILLRACE_OK;
+    uint32_t kept_s;
+
+    if (code != CLI_OK)
+        return code;
+    if (cli_option_given("expires ") == NULL && access_is_name(client))
+        got = find_tokens(m, client, &tokens, &(uint32_t){0});
+    kept_s = access_list_lifetime_s(tokens.dates, tokens.count);
+    if (got == MILLRACE_OK)
+        got = client_access_token(m, name, kept_s != 0 ? kept_s : lifetime_s, token);
+    if (got != MILLRACE_OK)
+        return cli_failed("token", m, got);
+    puts(token);
+    if (kept_s != 0)
+        cli_error("token", CLI_OK,
+                  "note: this token has the lifetime of the previous one; millrace token list "
+                  "shows when it expires");
+    return CLI_OK;
 }
 
 static int report_drop(const char *name, const struct access_list_tokens *tokens, uint32_t at,
@@ -166,10 +177,14 @@ int cli_token_parse_lifetime(const struct cli_option *option, char *value)
 {
     int64_t ns;
 
-    if (!cli_option_duration(value, &ns) || !isalpha((unsigned char)value[strlen(value) - 1]) ||
-        ns < NS_PER_S || (uint64_t)ns > ACCESS_LIFETIME_MAX_S * (uint64_t)NS_PER_S)
+    if (strcmp(value, "never") == 0)
+        ns = 0;
+    else if (!cli_option_duration(value, &ns) ||
+             !isalpha((unsigned char)value[strlen(value) - 1]) || ns < NS_PER_S ||
+             (uint64_t)ns > ACCESS_LIFETIME_MAX_S * (uint64_t)NS_PER_S)
         return cli_option_refuse(
-            option, value, "expected a duration of 1s to 20 years with its unit, such as 90d");
+            option, value,
+            "expected a duration of 1s to 20 years with its unit, such as 90d, or never");
     *(int64_t *)option->ctx = ns;
     return CLI_OK;
 }
@@ -201,7 +216,7 @@ int cli_token(int argc, char **argv)
     roles = role != NULL ? cli_role_parse(role) : 0;
     if (role != NULL && (!adds || roles == 0))
         return cli_usage("token", "--role is for add, and expects roles such as reader,writer");
-    if (lifetime_ns != 0 && !adds)
+    if (cli_option_given("expires ") && !adds)
         return cli_usage("token", "--expires applies only to add");
     if (as_json && !lists)
         return cli_usage("token", "--json applies only to list");

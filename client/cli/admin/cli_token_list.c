@@ -19,8 +19,7 @@ struct listing {
     bool as_json;
     uint32_t now_s; /* The site's token time. */
     uint32_t clients, tokens;
-    char after[ACCESS_NAME_MAX + 1]; /* The last client that has arrived. */
-    bool has_more;
+    char name[ACCESS_NAME_MAX + 1]; /* The client that is being printed. */
 };
 
 struct date {
@@ -66,53 +65,64 @@ static void print_token(struct listing *listing, const struct access_list_tokens
     if (listing->as_json)
         printf("%s\n    {\"client\": \"%s\", \"token\": \"%s\", \"created_unix_s\": %s, "
                "\"last_use_unix_s\": %s, \"expires_unix_s\": %s, \"expired\": %s}",
-               listing->tokens > 1 ? "," : "", listing->after, which, created.text, used.text,
+               listing->tokens > 1 ? "," : "", listing->name, which, created.text, used.text,
                expires.text, has_expired ? "true" : "false");
     else
-        printf(ROW, listing->after, which, created.text, used.text, expires.text,
+        printf(ROW, listing->name, which, created.text, used.text, expires.text,
                has_expired ? "expired" : "valid");
 }
 
-static enum err print_page(struct listing *listing, struct reader page)
+static void print_tokens_of(void *ctx, const struct access_list_tokens *client, uint32_t now_s)
 {
-    listing->has_more = reader_bool(&page);
-    listing->now_s = reader_u32(&page);
-    if (page.bad || (listing->has_more && reader_left(&page) == 0))
-        return err_set(ERR_INVALID, "the list of tokens is malformed");
-    while (reader_left(&page) > 0) {
-        struct access_list_tokens client;
-        enum err err = access_list_get_tokens(&page, &client);
+    struct listing *listing = ctx;
 
-        if (err != ERR_OK)
-            return err;
-        (void)snprintf(listing->after, sizeof listing->after, "%.*s", (int)client.name.size,
-                       client.name.data);
-        if (fnmatch(listing->pattern, listing->after, 0) != 0)
-            continue;
-        listing->clients++;
-        for (uint32_t at = 0; at < client.count; at++)
-            print_token(listing, &client, at);
+    listing->now_s = now_s;
+    (void)snprintf(listing->name, sizeof listing->name, "%.*s", (int)client->name.size,
+                   client->name.data);
+    if (fnmatch(listing->pattern, listing->name, 0) != 0)
+        return;
+    listing->clients++;
+    for (uint32_t at = 0; at < client->count; at++)
+        print_token(listing, client, at);
+}
+
+enum millrace_code cli_token_list_each(struct millrace *m, cli_token_list_visit visit, void *ctx)
+{
+    char after[ACCESS_NAME_MAX + 1] = "";
+    struct bytes response = {0};
+    enum millrace_code got = MILLRACE_OK;
+
+    for (bool has_more = true; got == MILLRACE_OK && has_more;) {
+        struct access_order request = {.op = ACCESS_DATES, .name = slice_from_text(after)};
+        struct access_list_tokens client;
+        struct reader page;
+        uint32_t now_s;
+
+        got = client_access(m, &request, &response);
+        page = reader_on(response.data, response.size);
+        has_more = reader_bool(&page);
+        now_s = reader_u32(&page);
+        if (got == MILLRACE_OK && (page.bad || (has_more && reader_left(&page) == 0)))
+            got = client_fail(m, err_set(ERR_INVALID, "the list of tokens is malformed"));
+        while (got == MILLRACE_OK && reader_left(&page) > 0) {
+            if (access_list_get_tokens(&page, &client) != ERR_OK) {
+                got = client_fail(m, ERR_INVALID);
+                break;
+            }
+            (void)snprintf(after, sizeof after, "%.*s", (int)client.name.size, client.name.data);
+            visit(ctx, &client, now_s);
+        }
     }
-    return ERR_OK;
+    bytes_fini(&response);
+    return got;
 }
 
 int cli_token_list(struct millrace *m, const char *pattern, bool as_json)
 {
-    struct listing listing = {
-        .pattern = pattern != NULL ? pattern : "*", .as_json = as_json, .has_more = true};
-    struct bytes response = {0};
-    enum millrace_code got = MILLRACE_OK;
+    struct listing listing = {.pattern = pattern != NULL ? pattern : "*", .as_json = as_json};
+    enum millrace_code got = cli_token_list_each(m, print_tokens_of, &listing);
     char now[CLI_TIME_SIZE];
 
-    while (got == MILLRACE_OK && listing.has_more) {
-        struct access_order request = {.op = ACCESS_DATES, .name = slice_from_text(listing.after)};
-
-        got = client_access(m, &request, &response);
-        if (got == MILLRACE_OK &&
-            print_page(&listing, reader_on(response.data, response.size)) != ERR_OK)
-            got = client_fail(m, ERR_INVALID);
-    }
-    bytes_fini(&response);
     if (got != MILLRACE_OK)
         return cli_failed("token", m, got);
     if (pattern != NULL && listing.clients == 0)

@@ -1,3 +1,4 @@
+#include "client/common/protocol/access_list.h"
 #include "client/common/protocol/gateway_mark.h"
 #include "node/site/invitations/invitations_internal.h"
 #include "storage/base/check.h"
@@ -107,6 +108,16 @@ static bool is_outdated(const struct invitations *invitations, const struct invi
            digest_of(set.roles, set.databases, set.tag) != present;
 }
 
+static bool lifts_restriction(const struct invitation *invitation,
+                              const struct access_client *existing)
+{
+    char tag[sizeof "site=" + ACCESS_NAME_MAX];
+    struct access_order set = choose_permissions(invitation, existing, tag);
+
+    return (existing->databases.size > 0 && set.databases.size == 0) ||
+           (existing->tag[0] != '\0' && set.tag.size == 0);
+}
+
 /* ---- Admission ------------------------------------------------------------------------------- */
 
 enum err admit_client_check(const struct invitations *invitations,
@@ -128,6 +139,11 @@ enum err admit_client_check(const struct invitations *invitations,
                        "the client %s exists, but is no uplink with the tag site=%s; choose "
                        "another name, or first remove it with millrace role drop",
                        name, name);
+    if (invitation->replaces && existing != NULL && lifts_restriction(invitation, existing))
+        return err_set(ERR_INVALID,
+                       "these roles would lift the tag or the databases of the client %s; first "
+                       "lift them with millrace role set --no-tag or --all-databases",
+                       name);
     if (!invitation->replaces && existing != NULL)
         return err_set(ERR_INVALID,
                        "the client %s exists; invite it with --replace, which ends its tokens, or "
@@ -173,10 +189,14 @@ void admit_client_add(const struct invitations *invitations, const struct invita
     set.name = slice_from_text(use->client);
     add_order(change, set);
     drop_tokens(replaced, change);
-    add_order(change, (struct access_order){
-                          .op = ACCESS_ADD_TOKEN,
-                          .name = set.name,
-                          .token = {(const char *)use->token_hash, sizeof use->token_hash}});
+    add_order(change,
+              (struct access_order){
+                  .op = ACCESS_ADD_TOKEN,
+                  .name = set.name,
+                  .token = {(const char *)use->token_hash, sizeof use->token_hash},
+                  .lifetime_s = replaced == NULL ? 0
+                                                 : access_list_lifetime_s(replaced->dates,
+                                                                          replaced->token_count)});
     (void)gateway_mark_name(set.name, mark);
     if (invitation->kind == INVITATION_GATEWAY)
         bytes_put_u64(invitation_store_put(change, mark), node);

@@ -81,13 +81,6 @@ def test_role_set_warns_of_a_database_that_does_not_exist(site):
     assert typo.endswith('"shop" does not exist yet')
 
 
-def test_role_set_warns_when_it_lifts_a_restriction(site):
-    limited = ["role", "set", "till", "writer", "--db", "default", "--connections", 3]
-    assert [command(site, *limited).stderr for _ in range(2)] == ["", ""]
-    result = command(site, *limited[:4])
-    assert result.returncode == 0 and "access to all" in result.stderr and "limit connections" in result.stderr
-
-
 def test_local_up_saves_nothing_that_cannot_start(site, tmp_path):
     result = command(site, "local", "up", "--dir", tmp_path, "--nodes", 2)
     assert result.returncode == 2 and "must be odd" in result.stderr

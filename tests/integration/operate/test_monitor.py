@@ -179,7 +179,7 @@ def test_the_status_fails_for_a_dropped_database_a_missing_role_and_a_stopped_ga
     wait_status(1, f'gateway {client}: its client may not write to the database "monitoring"')
     site.admin("role", "set", client, "reader")
     wait_status(1, "monitoring: no gateway runs")
-    site.admin("role", "set", client, "reader,writer")
+    site.admin("role", "set", client, "reader,writer", "--all-databases")
     wait_status(0)
     site.admin("monitor", "off")
     gateway.process.kill()

@@ -114,7 +114,7 @@ class Trial:
     # ---- Clients ----
 
     def set_role(self, name, roles, databases):
-        self.sudo("role", "set", name, roles, *db_options(databases))
+        self.sudo("role", "set", name, roles, *(db_options(databases) or ["--all-databases"]))
         client = self.state.clients.setdefault(name, Client(roles))
         client.roles, client.databases = roles, databases
 

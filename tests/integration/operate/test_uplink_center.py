@@ -149,8 +149,7 @@ def test_a_center_at_a_limit_makes_the_uplink_wait_and_say_why(center):
         assert len(center.rows("pump", "small")) == 40
 
         # Without its tag, it would mix its series with those of other sites.
-        result = millrace("role", "set", "ship-9", "writer", "--node", center.node.dir / "admin.sock")
-        assert "was bound to a tag" in result.stderr
+        center.admin("role", "set", "ship-9", "writer", "--no-tag", "--all-databases")
         wait_until(lambda: "no longer binds" in target.run("claim").detail, "it goes on without the tag")
     with center.target("ship-7", into="small") as target:
         target.claim()

@@ -144,7 +144,7 @@ def test_names_that_match_nothing_a_renamed_field_and_a_lost_tag_are_reported(ce
     assert sources(center, "site=ship-4")[-1]["renamed"] == {"table": "typed", "field": "v_integer"}
     assert "stored as v_integer" in center.run("uplink", "status").stdout
 
-    center.admin("role", "set", "ship-4", "writer", "--db", "fleet")
+    center.admin("role", "set", "ship-4", "writer", "--no-tag")
     site.write("typed v=3i 2")
     with site.gateway():
         wait_error(site, "have the tag site=ship-4")
@@ -194,7 +194,7 @@ def test_a_database_is_dropped_and_recreated_at_either_end(make_cluster):
 
 def test_a_client_that_may_only_write_reports_what_it_cannot_compare(center, make_cluster):
     site = Site(small(make_cluster), center, "ship-5")
-    center.admin("role", "set", "ship-5", "writer", "--db", "fleet")
+    center.admin("role", "set", "ship-5", "writer", "--no-tag")
     site.write("pump v=1 1")
     with site.gateway(tag="site=ship-5") as gateway:
         site.wait_equal()

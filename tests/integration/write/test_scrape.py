@@ -204,7 +204,7 @@ def test_the_status_names_a_clone_a_denied_lease_and_a_stopped_gateway(make_clus
     config = {"site": {"nodes": f"127.0.0.1:{site.nodes[0].native}", "token_file": "token"}, "scrape": [job]}
     with Gateway(tmp_path / "first.yaml", config) as first:
         wait_status(site, 1, 'gateway gateway: its client may not write to the database "plant"', *admin)
-        must(site.run("role", "set", "gateway", "writer", *admin))
+        must(site.run("role", "set", "gateway", "writer", "--all-databases", *admin))
         first.wait_said("scraping began")
         wait_status(site, 0, "", *admin)
         with Gateway(tmp_path / "clone.yaml", config) as clone:

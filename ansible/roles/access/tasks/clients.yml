@@ -8,6 +8,13 @@
   changed_when: false
   check_mode: false
 
+# Release 0.14.0 has no options that lift a restriction, and lifts whatever is not named.
+- name: Options of the command
+  ansible.builtin.command: millrace role --help
+  register: millrace_access_help
+  changed_when: false
+  check_mode: false
+
 # The list may have a client for each device, so it is parsed only once.
 - name: Those that the inventory names
   ansible.builtin.set_fact:
@@ -29,11 +36,13 @@
   vars:
     databases: "{{ item.databases | default([]) }}"
     limits: "{{ millrace_access_no_limits | combine(item.limits | default({})) }}"
+    can_lift: "{{ '--no-tag' in millrace_access_help.stdout }}"
     drop_it: millrace role drop {{ item.name | quote }} --node {{ millrace_socket }}
     set_it: >-
       millrace role set {{ item.name | quote }} {{ item.roles | join(',') }} --node {{ millrace_socket }}
       {% for name in databases %} --db {{ name | quote }}{% endfor %}
-      {% if item.tag is defined %} --tag {{ item.tag | quote }}{% endif %}
+      {% if can_lift | bool and databases | length == 0 %} --all-databases{% endif %}
+      {% if item.tag is defined %} --tag {{ item.tag | quote }}{% elif can_lift | bool %} --no-tag{% endif %}
       {% for name, value in limits.items() %} --{{ name | replace('_', '-') }} {{ value }}{% endfor %}
 
 - name: Tokens

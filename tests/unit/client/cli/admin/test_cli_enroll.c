@@ -50,7 +50,8 @@ static int enroll(FILE *names, enum cli_enroll_existing existing, FILE *out)
     char path[32];
 
     (void)snprintf(path, sizeof path, "/proc/self/fd/%d", fileno(names));
-    return cli_enroll(NULL, path, &(struct access_order){.roles = ACCESS_WRITER}, existing, out);
+    return cli_enroll(NULL, path, &(struct access_order){.roles = ACCESS_WRITER}, existing, true,
+                      out);
 }
 
 static unsigned count_valid(FILE *printed)
