@@ -50,7 +50,8 @@ SUBJECTS = {
     "client/cli/read": "write/import",
     "client/cli/rewrite": "operate/rewrite*",
     "client/cli/setup": "start/one_address start/orchestrated start/setup* operate/addresses operate/restored_nodes",
-    "client/cli/site": "operate/config operate/monitor operate/safe_changes operate/stored_settings query/webhooks",
+    "client/cli/site": "operate/config operate/credentials operate/monitor operate/safe_changes "
+                       "operate/stored_settings query/webhooks",
     "client/cli/sql": "query/sql_command query/sql_refresh",
     "client/common": "operate/config operate/problems write/import write/line_ports write/prometheus",
     "client/common/meta": "concepts/names concepts/policies concepts/types operate/backup operate/drop_numbers "

@@ -22,6 +22,7 @@
 #include "client/cli/offline/cli_fetch.h"
 #include "client/cli/offline/cli_offline.h"
 #include "client/cli/offline/cli_part.h"
+#include "client/cli/offline/cli_redact.h"
 #include "client/cli/offline/cli_schedule.h"
 #include "client/cli/offline/cli_target.h"
 #include "client/common/protocol/frame.h"
@@ -336,6 +337,7 @@ static enum err choose_groups(struct backup *backup)
 static enum err try_copy(struct backup *backup, const char *to)
 {
     struct cli_copy *copy = &backup->copy;
+    struct cli_redact redact = {0};
     struct cli_target target;
     enum err err = choose_groups(backup);
 
@@ -346,6 +348,7 @@ static enum err try_copy(struct backup *backup, const char *to)
     if (err != ERR_OK)
         return err;
     copy->link = true;
+    copy->redact = &redact;
     copy->reserve_dir = backup->keeps_reserve ? target.partial : NULL;
     copy->node = backup->part.node;
     copy->cluster = backup->part.cluster;
@@ -356,6 +359,8 @@ static enum err try_copy(struct backup *backup, const char *to)
     }
     err = cli_copy_run(copy, backup->from, target.partial);
     copy->reserve_dir = NULL;
+    copy->redact = NULL;
+    cli_redact_fini(&redact);
     return cli_target_end(&target, err, true);
 }
 

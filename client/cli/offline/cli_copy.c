@@ -8,6 +8,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "client/cli/offline/cli_redact.h"
 #include "client/cli/offline/cli_reserve.h"
 #include "client/common/protocol/fixed_settings.h"
 #include "replication/log/log.h"
@@ -196,6 +197,8 @@ static enum err copy_groups(const struct cli_copy *copy, const char *to, struct 
         err = copy->before_meta(copy->arg, to, log);
     if (err == ERR_OK)
         err = copy_meta(copy, to, &groups[0].stored);
+    if (err == ERR_OK && copy->redact != NULL)
+        err = cli_redact_state(copy->redact, to);
     return err == ERR_OK ? cli_copy_log(copy, groups, 0, 0, log) : err;
 }
 

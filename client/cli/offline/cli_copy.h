@@ -36,6 +36,7 @@ struct cli_acked {
 };
 
 struct buf;
+struct cli_redact;
 struct log;
 
 struct cli_copy {
@@ -57,6 +58,8 @@ struct cli_copy {
     /* Called with each counted command of the meta group, and may replace it. May be NULL. */
     enum err (*edit_meta)(void *arg, struct buf **command);
     void *arg;
+    /* For a backup: zeroed memory for keeping credentials out of the copy. May be NULL. */
+    struct cli_redact *redact;
 };
 
 /** What the logs of groups have to begin with, and what they have. */

@@ -10,6 +10,7 @@
 
 #include "client/cli/offline/cli_copy.h"
 #include "client/cli/offline/cli_fsck.h"
+#include "client/cli/offline/cli_redact.h"
 #include "client/cli/offline/cli_reserve.h"
 #include "replication/log/log.h"
 #include "replication/log/log_format.h"
@@ -141,6 +142,9 @@ static enum err take_record(void *arg, const struct log_record *record)
     copy->pending++;
     if (copy->copy->edit_meta != NULL && is_meta_command(own) &&
         (err = copy->copy->edit_meta(copy->copy->arg, &own->payload)) != ERR_OK)
+        return err;
+    if (copy->copy->redact != NULL && is_meta_command(own) &&
+        (err = cli_redact_entry(copy->copy->redact, own->index, &own->payload)) != ERR_OK)
         return err;
     if (copy->pending < RECORDS_MAX && copy->pending_bytes < PENDING_BYTES)
         return ERR_OK;

@@ -7,6 +7,7 @@
 #include <stdlib.h>
 
 #include "client/common/protocol/config_wire.h"
+#include "client/common/protocol/webhook_document.h"
 #include "node/query/promql/parse/promql_tree.h"
 #include "storage/disk/file.h"
 
@@ -263,6 +264,12 @@ enum err webhook_config_read(const char *path, struct slice text, struct webhook
     if (text.size > WEBHOOK_CONFIG_BYTES_MAX)
         return err_set(ERR_LIMIT, "%s: a webhook has at most %d KiB", path,
                        WEBHOOK_CONFIG_BYTES_MAX >> 10);
+    if (webhook_document_is_encrypted(text))
+        return err_set(ERR_INVALID, "%s: it is encrypted with a site.key that this site lacks",
+                       path);
+    if (webhook_document_is_redacted(text))
+        return err_set(ERR_INVALID,
+                       "%s: a backup has omitted its text, which could hold a credential", path);
     err = yaml_tree_parse(&config.tree, text);
     if (err == ERR_OK)
         err = read_root(&config);

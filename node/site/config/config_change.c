@@ -1,24 +1,30 @@
 #include "node/site/config/config_change.h"
 
+#include <stdio.h>
 #include <stdlib.h>
 
 #include "client/common/net/site_key.h"
+#include "client/common/protocol/webhook_document.h"
+#include "node/rules/notify/webhook_form.h"
 #include "node/site/authority/authority.h"
 #include "node/site/config/config_guard.h"
 #include "node/site/config/config_kind.h"
 #include "node/worker/node.h"
+#include "storage/base/log_line.h"
 
 /* The version of this record is the barrier of config_wire.h. It is empty after a change of
  * secrets. */
 #define BARRIER      DOCUMENT_SITE "undo-barrier"
 #define BARRIER_UNDO "undo"
 
+enum { ENCRYPT_LINE_MS = 60000 };
+
 /* The edits that have an effect. */
 struct draft {
     struct node *node;
     const struct documents *stored;
     struct document_edit *edits; /* Owned. It has space for the barrier too. */
-    struct bytes *encrypted;     /* Owned. By edit: the body, if it is a secret. */
+    struct bytes *encrypted;     /* Owned. By edit: the body, if it is encrypted. */
     uint32_t count;
     bool has_conflict, has_history;
 };
@@ -36,6 +42,52 @@ static bool is_secret(struct slice name)
     return slice_starts_with(name, DOCUMENT_SECRETS);
 }
 
+/* The web UI writes no text of the user, and can edit its webhooks even after a loss of the key. */
+static bool is_sensitive_webhook(const struct node *node, struct slice name, struct slice body)
+{
+    char text[DOCUMENT_NAME_MAX + 1];
+
+    (void)snprintf(text, sizeof text, "%.*s", (int)name.size, name.data);
+    return node->options.tls.managed && text_starts_with(text, CONFIG_WEBHOOKS) &&
+           !webhook_document_is_encrypted(body) &&
+           webhook_form_find(text + strlen(CONFIG_WEBHOOKS), body, &(struct webhook_form){0}) !=
+               ERR_OK;
+}
+
+static bool can_encrypt_webhooks(const struct node *node)
+{
+    return meta_state(node->meta)->level >= WEBHOOK_DOCUMENT_LEVEL;
+}
+
+bool config_change_encrypt_webhooks(struct node *node)
+{
+    uint32_t count;
+    const struct document *all =
+        documents_with_prefix(&meta_state(node->meta)->documents, CONFIG_WEBHOOKS, &count);
+
+    if (!can_encrypt_webhooks(node))
+        return false;
+    for (uint32_t i = 0; i < count; i++) {
+        struct document_edit edit = {slice_from_text(all[i].name), document_body(&all[i]), false};
+        struct meta_change change = {.edits = &edit, .edit_count = 1};
+        struct bytes encrypted = {0};
+        enum err err;
+
+        if (!is_sensitive_webhook(node, edit.name, edit.body))
+            continue;
+        err = authority_encrypt(node, edit.name, edit.body, &encrypted);
+        edit.body = bytes_text(&encrypted);
+        if (err == ERR_OK)
+            err = meta_service_commit(node->meta, &change, NULL);
+        if (err != ERR_OK && err != ERR_NOT_LEADER && err != ERR_BUSY)
+            log_every(ENCRYPT_LINE_MS, LOG_WARN, "failed to encrypt %s: %s", all[i].name,
+                      err_detail());
+        bytes_fini(&encrypted);
+        return false;
+    }
+    return true;
+}
+
 static bool is_stored(struct node *node, const struct document *old,
                       const struct document_edit *edit)
 {
@@ -44,7 +96,7 @@ static bool is_stored(struct node *node, const struct document *old,
 
     if (old == NULL || edit->drop)
         return old == NULL && edit->drop;
-    if (!is_secret(edit->name))
+    if (!is_secret(edit->name) && !webhook_document_is_encrypted(document_body(old)))
         return slice_equal(document_body(old), edit->body);
     /* A secret that cannot be decrypted, as after a restore without its key, is replaced. */
     is_same = authority_decrypt(node, edit->name, document_body(old), &plain) == ERR_OK &&
@@ -71,7 +123,9 @@ static enum err add_edit(struct draft *draft, const struct config_edit *item)
     }
     if (!edit.drop)
         err = config_kind_check(draft->node, edit.name, edit.body);
-    if (err == ERR_OK && !edit.drop && is_secret(edit.name)) {
+    if (err == ERR_OK && !edit.drop &&
+        (is_secret(edit.name) || (can_encrypt_webhooks(draft->node) &&
+                                  is_sensitive_webhook(draft->node, edit.name, edit.body)))) {
         err = authority_encrypt(draft->node, edit.name, edit.body, &draft->encrypted[draft->count]);
         edit.body = bytes_text(&draft->encrypted[draft->count]);
     }

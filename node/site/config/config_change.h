@@ -5,7 +5,8 @@
  *                    '--yes: skipped         '--no: conflict
  *
  * INVARIANTS  Nothing is proposed unless all edits pass. The site's own records (DOCUMENT_SITE) are
- *             never edited for a client. A secret is encrypted before it is proposed.
+ *             never edited for a client. A secret is encrypted before it is proposed, and so is a
+ *             webhook (webhook_document.h).
  * Thread      Worker 0.
  */
 #ifndef NODE_SITE_CONFIG_CONFIG_CHANGE_H
@@ -18,6 +19,10 @@
 MUST_CHECK enum err config_change_serve(struct node *node, struct slice client,
                                         const struct config_request *change,
                                         struct order_request *request);
+
+/** On the leader, propose to encrypt a webhook that was stored before the site could do that.
+ * Returns true if the documents have no such webhook, and false if it must be called again. */
+bool config_change_encrypt_webhooks(struct node *node);
 
 /** Set the barrier of a listing from the site's documents. */
 void config_change_barrier(const struct documents *documents, struct config_listing *listing);

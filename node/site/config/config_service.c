@@ -14,6 +14,7 @@
 #include "node/site/config/config_problems.h"
 #include "node/site/config/config_rewrites.h"
 #include "node/site/config/config_uplinks.h"
+#include "node/site/settings/site_settings_check.h"
 
 struct config_service {
     struct part part;
@@ -21,6 +22,7 @@ struct config_service {
     struct node *node;
     const struct worker *worker;
     uint64_t gateway_until_ms; /* Until then, a gateway counts as running. */
+    bool has_encrypted;        /* The present documents have no webhook left to encrypt. */
     struct config_editors editors;
 };
 
@@ -36,39 +38,58 @@ static bool is_listed(const struct service_call *call, struct slice prefix, cons
            may_read(call, slice_from_text(name));
 }
 
-/* The listing borrows its bodies, so only its arrays are freed. */
-static enum err put_listing(const struct documents *all, const struct service_call *call,
+/* Fill the arrays of `some`, which have space for all documents and for `revisions`. */
+static enum err select_documents(const struct node *node, const struct service_call *call,
+                                 struct slice prefix, uint32_t revisions, struct documents *some)
+{
+    const struct documents *all = &meta_state(node->meta)->documents;
+    enum err err = ERR_OK;
+
+    for (uint32_t i = 0; i < all->count && err == ERR_OK; i++) {
+        struct document item = all->items[i];
+
+        if (!is_listed(call, prefix, item.name))
+            continue;
+        item.body = text_starts_with(item.name, DOCUMENT_SECRETS) ? buf_new(0) : buf_ref(item.body);
+        err = item.body != NULL ? site_settings_decrypt(node, item.name, &item.body)
+                                : err_set(ERR_NO_MEMORY, "a list of the site's documents");
+        some->items[some->count++] = item;
+    }
+    for (uint32_t i = 0; i < revisions && err == ERR_OK; i++) {
+        struct document_revision revision = all->history[i];
+
+        if (!is_listed(call, prefix, revision.name))
+            continue;
+        if (revision.before != NULL) {
+            revision.before = buf_ref(revision.before);
+            err = site_settings_decrypt(node, revision.name, &revision.before);
+        }
+        some->history[some->history_count++] = revision;
+    }
+    return err;
+}
+
+static enum err put_listing(const struct node *node, const struct service_call *call,
                             const struct config_request *read, struct bytes *out)
 {
-    static struct buf no_body;
+    const struct documents *all = &meta_state(node->meta)->documents;
     uint32_t revisions = (read->flags & CONFIG_HISTORY) != 0 ? all->history_count : 0;
     struct config_listing listing = {.documents.version = all->version};
     struct documents *some = &listing.documents;
+    enum err err;
 
     some->items = calloc(all->count + 1, sizeof *some->items);
     some->history = calloc(revisions + 1, sizeof *some->history);
-    if (some->items == NULL || some->history == NULL) {
-        documents_fini(some);
-        return err_set(ERR_NO_MEMORY, "a list of the site's documents");
-    }
-    for (uint32_t i = 0; i < all->count; i++) {
-        struct document item = all->items[i];
-
-        if (text_starts_with(item.name, DOCUMENT_SECRETS))
-            item.body = &no_body;
-        if (is_listed(call, read->prefix, item.name))
-            some->items[some->count++] = item;
-    }
-    for (uint32_t i = 0; i < revisions; i++)
-        if (is_listed(call, read->prefix, all->history[i].name))
-            some->history[some->history_count++] = all->history[i];
+    err = some->items != NULL && some->history != NULL
+              ? select_documents(node, call, read->prefix, revisions, some)
+              : err_set(ERR_NO_MEMORY, "a list of the site's documents");
     if (revisions > 0)
         config_change_barrier(all, &listing);
     bytes_clear(out);
-    config_wire_put_listing(&listing, out);
-    free(some->items);
-    free(some->history);
-    return ERR_OK;
+    if (err == ERR_OK)
+        config_wire_put_listing(&listing, out);
+    documents_fini(some);
+    return err;
 }
 
 /* A reader that lists everything gets what it may read. The requests of gateways are checked
@@ -99,7 +120,7 @@ static enum err put_response(struct config_service *service, const struct servic
     enum err err;
 
     if (read->op == CONFIG_READ)
-        return put_listing(all, call, read, out);
+        return put_listing(service->node, call, read, out);
     if (read->op == CONFIG_FLOWS)
         return config_gateways_serve(service->worker, call->client, read, out);
     if (read->op == CONFIG_GATEWAY) {
@@ -154,7 +175,19 @@ static enum err serve(struct meta_service *service, const struct service_call *c
 
 static void changed(struct meta_service *service)
 {
-    config_problems_follow(CONTAINER_OF(service, struct config_service, service)->node);
+    struct config_service *own = CONTAINER_OF(service, struct config_service, service);
+
+    own->has_encrypted = false;
+    config_problems_follow(own->node);
+}
+
+static void tick_service(struct part *part, uint64_t now_ms)
+{
+    struct config_service *own = CONTAINER_OF(part, struct config_service, part);
+
+    (void)now_ms;
+    if (!own->has_encrypted)
+        own->has_encrypted = config_change_encrypt_webhooks(own->node);
 }
 
 static void free_service(struct part *part)
@@ -165,7 +198,7 @@ static void free_service(struct part *part)
 
 enum err config_service_open(struct worker *worker)
 {
-    static const struct part_ops ops = {.free = free_service};
+    static const struct part_ops ops = {.tick = tick_service, .free = free_service};
     struct config_service *config;
 
     if (worker->number != 0)

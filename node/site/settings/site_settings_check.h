@@ -24,4 +24,9 @@ MUST_CHECK enum err site_settings_check(const struct node *node, struct slice na
 enum change site_settings_check_change(const struct options *from, const struct options *to,
                                        FILE *out);
 
+/** If the counted body of the document `name` is an encrypted webhook, replace it with its text.
+ * One that needs another site.key stays as it is. Any thread. ERR_NO_MEMORY. */
+MUST_CHECK enum err site_settings_decrypt(const struct node *node, const char *name,
+                                          struct buf **body);
+
 #endif
