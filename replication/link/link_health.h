@@ -54,7 +54,7 @@ struct link_health {
     uint64_t heard_ms, heard_since_ms; /* The last and first of a series of frames; 0: none. */
     bool is_up;
     bool is_flowing;     /* It is up, and not stuck. */
-    struct link_tcp tcp; /* The last sample, with the highest `lost` of this connection. */
+    struct link_tcp tcp; /* The last sample of this connection. */
     /* One byte at a time is timed: its position in the stream, and how long it has waited. */
     uint64_t timed_bytes, timed_ms;
     struct link_second seconds[LINK_HEALTH_SECONDS]; /* A ring, indexed by their number. */

@@ -125,7 +125,16 @@ Test(link_health, needless_retransmissions_do_not_add_up)
         run(TICK_MS, (struct link_tcp){.sent = 1, .lost = UINT32_MAX});
         run(800, (struct link_tcp){.sent = 1});
     }
-    cr_assert_eq(summary().lossy_s, 1);
+    cr_assert_eq(summary().lossy_s, 0);
+}
+
+Test(link_health, duplicates_of_a_switching_loop_hide_no_earlier_or_later_losses)
+{
+    run(5000, (struct link_tcp){.sent = 20, .lost = 3});
+    run(3000, (struct link_tcp){.sent = 20});
+    run(2000, (struct link_tcp){.sent = 20, .lost = (uint32_t)-500});
+    run(5000, (struct link_tcp){.sent = 20, .lost = 3});
+    cr_assert_eq(summary().lossy_s, 10);
 }
 
 Test(link_health, a_queue_is_slow_only_if_the_network_is_its_cause)
