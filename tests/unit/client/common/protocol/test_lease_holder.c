@@ -113,8 +113,22 @@ Test(lease_holder, slow_responses_interrupt_no_work_that_may_overlap)
         (void)next_op(now_ms);
         cr_assert_not(lease_holder_holds(&one, 0, MS(now_ms + 500)));
     }
-    (void)next_op(31000);
-    cr_assert_not(lease_holder_keeps(&one, 0, MS(31500)), "only the request after a grant counts");
+    (void)next_op(32000);
+    cr_assert_not(lease_holder_keeps(&one, 0, MS(32500)), "only the request after a grant counts");
+}
+
+Test(lease_holder, grants_that_all_come_too_late_are_kept_from_the_second_on)
+{
+    (void)next_op(1000);
+    for (uint64_t now_ms = 4200; now_ms < 30000; now_ms += 3200) {
+        cr_assert_eq(lease_holder_keeps(&one, 0, MS(now_ms)), now_ms > 7400);
+        grant(now_ms, 0);
+        (void)next_op(now_ms);
+        cr_assert_not(lease_holder_holds(&one, 0, MS(now_ms)));
+    }
+    lease_holder_release(&one, 0, MS(30000));
+    grant(33000, 0);
+    cr_assert_not(lease_holder_keeps(&one, 0, MS(33000)));
 }
 
 Test(lease_holder, a_frozen_holder_keeps_nothing_but_the_only_machine_does)
