@@ -223,7 +223,7 @@ const struct setting settings[] = {
      "PEM file with a client certificate for https URLs."},
     {"alertmanager.tls_key", SETTING_FILE, AT(alertmanager.tls_key), 0, 0, "", "none",
      "PEM file with the private key of alertmanager.tls_cert."},
-    {"alertmanager.timeout", SETTING_TIME, AT(alertmanager.timeout_ms), 100, 10 * MINUTE, "10s",
+    {"alertmanager.timeout", SETTING_TIME, AT(alertmanager.timeout_ms), 100, 10 * MINUTE, "20s",
      NULL, "Time limit for one request, including the connection. A failed request is retried."},
     {"alertmanager.resend", SETTING_TIME, AT(alertmanager.resend_ms), 100, HOUR, "1m", NULL,
      "Minimum interval between notifications for a rule whose alerts have not changed."},

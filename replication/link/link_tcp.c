@@ -9,6 +9,9 @@
 #include <sys/ioctl.h>
 #include <sys/socket.h>
 
+#include "client/common/net/connect_limits.h"
+#include "storage/base/integers.h"
+
 struct link_tcp link_tcp_read(int fd)
 {
     struct tcp_info info = {0};
@@ -25,4 +28,10 @@ struct link_tcp link_tcp_read(int fd)
                              .lost = info.tcpi_total_retrans - info.tcpi_dsack_dups,
                              .round_trip_ms = info.tcpi_rtt / 1000,
                              .is_stuck = info.tcpi_retransmits >= 2 || info.tcpi_probes >= 2};
+}
+
+uint64_t link_tcp_grace_ms(int fd)
+{
+    return (CONNECT_LIMIT_RETRY_TRIPS + 1) *
+           min_u64(link_tcp_read(fd).round_trip_ms, CONNECT_LIMIT_TRIP_MS);
 }

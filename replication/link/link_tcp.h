@@ -19,11 +19,14 @@ struct link_tcp {
     uint64_t queued_bytes;  /* In the socket, and not acknowledged yet. */
     uint64_t peer_limit_us; /* How long data has waited because the peer's process did not read. */
     uint32_t sent;          /* Packets with data. It wraps around, as `lost` does. */
-    uint32_t lost;          /* Retransmissions, less those that have turned out to be needless. */
+    uint32_t lost;          /* Retransmissions, less duplicates, which the network may make too. */
     uint32_t round_trip_ms; /* Smoothed. */
     bool is_stuck;          /* Two retransmissions or probes in a row have had no response. */
 };
 
 struct link_tcp link_tcp_read(int fd);
+
+/** What a handshake or a probe on this connection gets on top of its limit, for a distant peer. */
+uint64_t link_tcp_grace_ms(int fd);
 
 #endif

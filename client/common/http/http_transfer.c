@@ -10,6 +10,7 @@
 #include <unistd.h>
 
 #include "client/common/http/libcurl.h"
+#include "client/common/net/connect_limits.h"
 #include "client/common/net/tls.h"
 #include "client/common/net/tls_keys_loan.h"
 #include "storage/base/bytes.h"
@@ -40,6 +41,8 @@ struct http_transfer {
     struct bytes head, body; /* Of the response. */
     size_t head_bytes;       /* With those of interim responses and trailers. */
     size_t body_max;
+    bool has_socket;         /* The lookup is over. */
+    bool is_connected;       /* The request can be written. */
     bool has_head;           /* Its empty line has arrived. */
     struct err_note refusal; /* Why a callback has ended the transfer. */
     char report[CURL_ERROR_SIZE];
@@ -63,14 +66,35 @@ static CURLcode tls_cb(CURL *easy, void *context, void *ctx)
                                                                             : CURLE_SSL_CERTPROBLEM;
 }
 
+static void ignore(void *ctx, enum err err, const struct http_transfer_response *response)
+{
+    (void)ctx, (void)err, (void)response;
+}
+
+/* For a transfer that has no owner, and ends after its lookup. */
+static const struct http_transfer_ops lookup_ops = {.done = ignore};
+
+static int opened_cb(void *ctx, curl_socket_t fd, curlsocktype purpose)
+{
+    struct http_transfer *transfer = ctx;
+
+    (void)fd, (void)purpose;
+    transfer->has_socket = true;
+    return transfer->ops == &lookup_ops ? CURL_SOCKOPT_ERROR : CURL_SOCKOPT_OK;
+}
+
 /* NOLINTNEXTLINE(readability-non-const-parameter): libcurl defines the signature. */
 static int ready_cb(void *ctx, char *remote, char *local, int remote_port, int local_port)
 {
     struct http_transfer *transfer = ctx;
 
     (void)remote, (void)local, (void)remote_port, (void)local_port;
-    return goes_on(transfer, transfer->ops->may_send(transfer->ctx)) ? CURL_PREREQFUNC_OK
-                                                                     : CURL_PREREQFUNC_ABORT;
+    transfer->has_socket = transfer->is_connected = true;
+    if (transfer->ops == &lookup_ops ||
+        (transfer->ops->may_send != NULL &&
+         !goes_on(transfer, transfer->ops->may_send(transfer->ctx))))
+        return CURL_PREREQFUNC_ABORT;
+    return CURL_PREREQFUNC_OK;
 }
 
 static size_t read_cb(char *out, size_t one, size_t capacity, void *ctx)
@@ -238,8 +262,8 @@ static bool set_options(struct http_transfer *transfer, const struct http_transf
            SET(QUICK_EXIT, 1L) && SET(TIMEOUT_MS, timeout_ms) && SET(PRIVATE, transfer) &&
            SET(ERRORBUFFER, transfer->report) && SET(HEADERFUNCTION, header_cb) &&
            SET(HEADERDATA, transfer) && SET(WRITEFUNCTION, write_cb) && SET(WRITEDATA, transfer) &&
-           (request->ops->may_send == NULL ||
-            (SET(PREREQFUNCTION, ready_cb) && SET(PREREQDATA, transfer))) &&
+           SET(SOCKOPTFUNCTION, opened_cb) && SET(SOCKOPTDATA, transfer) &&
+           SET(PREREQFUNCTION, ready_cb) && SET(PREREQDATA, transfer) &&
            set_headers(transfer, request->headers) && (!request->is_post || set_body(transfer)) &&
            set_credentials(transfer, request) && set_proxy(transfer, request) &&
            set_tls(transfer, request);
@@ -307,6 +331,21 @@ static long number_of(const struct http_transfer *transfer, CURLINFO what)
     return CALL(easy_getinfo)(transfer->easy, what, &number) == CURLE_OK ? number : 0;
 }
 
+enum err http_transfer_name_step(const struct http_transfer *transfer, enum err err)
+{
+    char detail[ERR_DETAIL_MAX];
+    curl_off_t connect_us = 0;
+
+    if (transfer->is_connected)
+        return err;
+    (void)CALL(easy_getinfo)(transfer->easy, CURLINFO_CONNECT_TIME_T, &connect_us);
+    (void)snprintf(detail, sizeof detail, "%s", err_detail());
+    return err_set(err, "%s, during %s", detail,
+                   !transfer->has_socket ? "the DNS lookup"
+                   : connect_us == 0     ? "the TCP handshake"
+                                         : "the TLS handshake, or a proxy's");
+}
+
 static enum http_transfer_fault fault_of(CURLcode code)
 {
     switch (code) {
@@ -364,7 +403,21 @@ static enum err explain(const struct http_transfer *transfer, CURLcode code,
     if (code == CURLE_SSL_CONNECT_ERROR || code == CURLE_RECV_ERROR) /* It names the TLS alert. */
         return err_set(ERR_IO, "%s",
                        response->report != NULL ? response->report : CALL(easy_strerror)(code));
-    return err_set(ERR_IO, "%s", CALL(easy_strerror)(code));
+    (void)err_set(ERR_IO, "%s", CALL(easy_strerror)(code));
+    return code == CURLE_OPERATION_TIMEDOUT ? http_transfer_name_step(transfer, ERR_IO) : ERR_IO;
+}
+
+/* libcurl discards a late result, so a timeout below the resolver's would fail at every attempt. */
+static bool repeat_lookup(struct http_transfer *transfer, CURLcode code)
+{
+    CURLM *multi = transfer->pool->multi;
+
+    if (code != CURLE_OPERATION_TIMEDOUT || transfer->has_socket || transfer->ops == &lookup_ops)
+        return false;
+    transfer->ops = &lookup_ops;
+    return CALL(multi_remove_handle)(multi, transfer->easy) == CURLM_OK &&
+           SET(TIMEOUT_MS, (long)CONNECT_LIMIT_LOOKUP_MS) && SET(HTTPGET, 1L) &&
+           CALL(multi_add_handle)(multi, transfer->easy) == CURLM_OK;
 }
 
 static void finish(struct http_transfer *transfer, CURLcode code)
@@ -390,7 +443,8 @@ static void finish(struct http_transfer *transfer, CURLcode code)
     (void)CALL(easy_getinfo)(transfer->easy, CURLINFO_CONNECT_TIME_T, &connect_us);
     response.has_connected = connect_us > 0 || number_of(transfer, CURLINFO_REQUEST_SIZE) > 0;
     transfer->ops->done(transfer->ctx, err, &response);
-    http_transfer_cancel(transfer);
+    if (!repeat_lookup(transfer, code))
+        http_transfer_cancel(transfer);
 }
 
 /* ---- The pool ------------------------------------------------------------------------------ */

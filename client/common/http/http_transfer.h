@@ -11,6 +11,8 @@
  * HTTP      Only HTTP/1.1, over TLS 1.2 or later for https. Redirects are not followed, because
  *           they could take the credentials or the body elsewhere. A body is not decompressed.
  * PROXIES   None is used unless the request says so.
+ * LOOKUPS   A pool keeps addresses for a minute. If a lookup outlasts `timeout_ms`, it is repeated
+ *           in the background, so that a later transfer need not wait for it.
  * ROTATION  TLS files are read for each connection, which serves new requests for at most five
  *           minutes. Their sessions are not resumed.
  * Memory    A response has at most 256 KiB of headers, and the request's `body_max`.
@@ -104,6 +106,8 @@ MUST_CHECK enum err http_transfer_start(struct http_transfer_pool *pool,
 /** Free a transfer whose done() has not been called, without calling it. */
 void http_transfer_cancel(struct http_transfer *transfer);
 void http_transfer_resume(struct http_transfer *transfer);
+/** Add to the detail of a timeout which step of connecting is late, if any is. Returns `err`. */
+enum err http_transfer_name_step(const struct http_transfer *transfer, enum err err);
 
 /** Wait for the network for at most `wait_ms`, and advance the transfers. */
 void http_transfer_run(struct http_transfer_pool *pool, int wait_ms);

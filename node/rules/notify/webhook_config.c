@@ -15,7 +15,7 @@ enum {
     HEADERS_MAX = 32,
     JSON_DEPTH_MAX = 16,
     JSON_VALUES_MAX = 1000, /* Aliases can multiply those of a small file. */
-    TIMEOUT_MS = 10000,
+    TIMEOUT_MS = 20000,     /* For a second DNS server, and then four round trips of 3 s. */
     TIMEOUT_MS_MIN = 100,
     TIMEOUT_MS_MAX = 120000,
 };

@@ -31,6 +31,8 @@ void notifier_post_end(struct notifier_post *post, enum err err)
     if (!post->is_open)
         return;
     post->is_open = false;
+    if (err == ERR_TIMEOUT && post->transfer != NULL)
+        err = http_transfer_name_step(post->transfer, err);
     post->ops->done(post, err);
     if (post->transfer != NULL)
         http_transfer_cancel(post->transfer);

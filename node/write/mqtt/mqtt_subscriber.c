@@ -2,6 +2,7 @@
 
 #include <stdlib.h>
 
+#include "client/common/net/connect_limits.h"
 #include "client/common/net/resolve.h"
 #include "node/cluster/replica/replica.h"
 #include "node/settings/options_mqtt.h"
@@ -17,8 +18,7 @@
 #include "storage/base/log_line.h"
 
 enum {
-    WINDOW_MIN = 10,   /* Fewer messages in flight are no sign of a full window. */
-    CONNECT_MS = 5000, /* For TCP and TLS, and as much again for CONNACK. */
+    WINDOW_MIN = 10, /* Fewer messages in flight are no sign of a full window. */
     PING_MS = 5000,
     SILENCE_MS = 15000,
     FOLLOW_AGAIN_MS = 1000,
@@ -63,7 +63,7 @@ struct broker {
     struct mqtt_session session;
     enum mqtt_retry_end end; /* How far the current attempt has got. */
     bool is_leaving;         /* It ends because this node is no longer the subscriber. */
-    uint64_t deadline_ms;    /* Of CONNECTING or HANDSHAKE. */
+    uint64_t step_ms;        /* When CONNECTING or HANDSHAKE began. */
     uint32_t ping_every_ms;
     uint64_t ping_ms;      /* When the next PINGREQ is due. */
     uint32_t pings;        /* Those that await their responses. */
@@ -538,7 +538,7 @@ static void connected(struct conn *conn, enum err err)
     }
     sm_move(&broker->state, HANDSHAKE);
     broker->end = MQTT_RETRY_NO_CONNACK;
-    broker->deadline_ms = worker_now_ms() + CONNECT_MS;
+    broker->step_ms = worker_now_ms();
     mqtt_session_start(session);
 }
 
@@ -560,7 +560,7 @@ static void connect_to(struct broker *broker, const struct sockaddr *address)
     struct mqtt_session *session = &broker->session;
 
     sm_move(&broker->state, CONNECTING);
-    broker->deadline_ms = worker_now_ms() + CONNECT_MS;
+    broker->step_ms = worker_now_ms();
     mqtt_session_init(session, broker->worker, &events);
     session->inbox.edge.broker = &broker->options;
     session->inbox.follows_database = broker->options.database[0] == '\0';
@@ -622,6 +622,26 @@ static void keep_alive(struct broker *broker, uint64_t now_ms)
     step_subscriptions(broker, now_ms);
 }
 
+/* The limit for TLS includes the time of TCP. Version 1.2 takes two round trips. */
+static void watch_step(struct broker *broker, uint64_t now_ms)
+{
+    const char *step = "the TCP handshake";
+    uint32_t limit_ms = CONNECT_LIMIT_TCP_MS;
+
+    if (broker->state.now == HANDSHAKE) {
+        step = "CONNECT";
+        limit_ms = CONNECT_LIMIT_STEP_MS;
+    } else if (conn_remote(&broker->session.conn).ss_family != AF_UNSPEC) {
+        step = "the TLS handshake";
+        limit_ms = CONNECT_LIMIT_STEP_MS + CONNECT_LIMIT_TRIP_MS;
+    }
+    if (now_ms <= broker->step_ms + limit_ms)
+        return;
+    (void)err_set(ERR_TIMEOUT, "no response from %s to %s within %g s", broker->options.url, step,
+                  limit_ms / 1e3);
+    mqtt_session_abort(&broker->session, err_detail());
+}
+
 static void lead(struct broker *broker, uint64_t now_ms)
 {
     if (broker->state.now == STANDBY) {
@@ -635,10 +655,8 @@ static void lead(struct broker *broker, uint64_t now_ms)
         begin_attempt(broker);
     } else if (broker->state.now == CONNECTED) {
         keep_alive(broker, now_ms);
-    } else if (broker->state.now >= CONNECTING && now_ms > broker->deadline_ms) {
-        (void)err_set(ERR_TIMEOUT, "no response from %s within %d s", broker->options.url,
-                      CONNECT_MS / 1000);
-        mqtt_session_abort(&broker->session, err_detail());
+    } else if (broker->state.now >= CONNECTING) {
+        watch_step(broker, now_ms);
     }
 }
 

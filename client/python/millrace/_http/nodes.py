@@ -9,6 +9,7 @@ import contextlib
 import http.client
 import json
 import re
+import socket
 import ssl
 import time
 from collections.abc import Callable, Iterator
@@ -23,6 +24,7 @@ _RELEASE_MIN = [0, 14]
 _PIECE_BYTES = 64 * 1024
 _ERROR_BYTES = 1024 * 1024
 _PAUSE_MIN_S, _PAUSE_MAX_S = 0.02, 1.0
+_TCP_S = 4.5  # A round trip of 3 s, after the kernel has repeated its SYN. A lookup does not count.
 _CODES = {400: "invalid", 401: "denied", 403: "denied", 404: "not found", 413: "too large", 414: "too large",
           422: "limit"}
 
@@ -113,8 +115,20 @@ class Nodes:
         timeout_s = min(timeout_s, self.settings.connect_timeout_s)
         connection = (http.client.HTTPSConnection(host, port, timeout=timeout_s, context=tls) if tls
                       else http.client.HTTPConnection(host, port, timeout=timeout_s))
+        step, limit_s = "TCP", min(timeout_s, _TCP_S)
         try:
-            connection.connect()
+            connection.sock = socket.create_connection((host, port), limit_s)
+            connection.sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+            if tls:
+                step, limit_s = "TLS", timeout_s
+                connection.sock.settimeout(limit_s)
+                connection.sock = tls.wrap_socket(connection.sock, server_hostname=host)
+        except socket.gaierror as error:
+            raise Failure(f"{self._name()}: cannot connect: cannot resolve the hostname: {error.strerror}",
+                          was_sent=False) from None
+        except TimeoutError:
+            raise Failure(f"{self._name()}: cannot connect: no response to the {step} handshake within {limit_s:.3g} s",
+                          was_sent=False) from None
         except ssl.SSLCertVerificationError as error:
             raise Failure(f"{self._name()}: its certificate is not trusted ({error.verify_message}): pass the site's "
                           "CA as tls_ca, and use a name that the certificate has", was_sent=False,
@@ -200,8 +214,10 @@ class Nodes:
 
     def log_in(self) -> None:
         """Find a node, and check the token. A request without a query does that even if the site has no quorum."""
-        def work() -> None:
-            response = self.post("/query", b"", {}, self.settings.connect_timeout_s / len(self.settings.nodes))
+        count, limit_s = len(self.settings.nodes), self.settings.connect_timeout_s
+
+        def work(timeout_s: float = limit_s) -> None:
+            response = self.post("/query", b"", {}, timeout_s)
             error = response.error(response.json())
             if response.status == 404:
                 raise Failure(f"{response.node}: this is the admin port: use the HTTP port, by default 7401",
@@ -209,8 +225,11 @@ class Nodes:
             if response.status not in (400, 403):
                 raise error
 
+        if count > 1:  # A dead node is left quickly. If none responds in that time, the link may be slow.
+            with contextlib.suppress(Failure):
+                return self.retry(lambda: work(limit_s / (2 * count)), 0)
         try:
-            self.retry(work, time.monotonic() + self.settings.connect_timeout_s)
+            self.retry(work, time.monotonic() + limit_s)
         except Failure as failure:
             if failure.is_outdated:
                 raise failure.error() from None

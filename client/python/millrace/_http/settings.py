@@ -189,5 +189,5 @@ def read(address: str, database: str | None) -> Settings:
     if not 2**16 <= (buffer := int(_amount(parts.get("buffer", "64MiB"), _BYTES))) < 2**31:
         raise _bad_url("buffer must be a size from 64KiB to under 2GiB")
     return Settings(_nodes(parts), database or parts.get("database") or "default", _tls(parts), _token(parts),
-                    _seconds(parts, "timeout", "30s"), _seconds(parts, "connect-timeout", "5s"),
+                    _seconds(parts, "timeout", "30s"), _seconds(parts, "connect-timeout", "8s"),
                     _seconds(parts, "linger", "5ms"), buffer)

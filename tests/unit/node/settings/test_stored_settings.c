@@ -70,7 +70,7 @@ Test(stored_settings, alertmanager_is_replaced_as_a_whole)
     cr_assert_eq(apply("alertmanager: {urls: 'http://b', token: {secret: t}}"), ERR_OK);
     cr_assert_str_eq(effective.alertmanager.password_file, "");
     cr_assert_str_eq(effective.alertmanager.token_file, "/etc/millrace/secrets/t");
-    cr_assert_eq(effective.alertmanager.timeout_ms, 10000);
+    cr_assert_eq(effective.alertmanager.timeout_ms, 20000);
 }
 
 Test(stored_settings, local_settings_paths_and_passwords_are_refused)

@@ -4,7 +4,10 @@
 
 #include <arpa/inet.h>
 #include <criterion/criterion.h>
+#include <dlfcn.h>
+#include <netdb.h>
 #include <signal.h>
+#include <stdatomic.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <unistd.h>
@@ -116,4 +119,48 @@ Test(http_transfer, an_incomplete_or_oversized_response_is_an_error)
     cr_assert(exchange(CHUNKED "1\r\na\r\n") == ERR_IO && seen.is_cut && seen.status == 200);
     cr_assert(exchange(OK "\r\n123456789") == ERR_TOO_LARGE && seen.status == 200);
     cr_assert_str_eq(seen.body, "12345678");
+}
+
+static atomic_uint lookups;
+static atomic_bool is_silent;
+
+/* Every name leads to loopback. */
+int getaddrinfo(const char *name, const char *service, const struct addrinfo *req,
+                struct addrinfo **pai)
+{
+    void *symbol = dlsym(RTLD_NEXT, "getaddrinfo");
+    __typeof__(getaddrinfo) *real;
+
+    (void)name;
+    memcpy(&real, &symbol, sizeof real);
+    lookups++;
+    while (is_silent)
+        (void)usleep(1000);
+    return real("127.0.0.1", service, req, pai);
+}
+
+Test(http_transfer, a_late_lookup_is_named_and_serves_a_later_transfer, .timeout = 60)
+{
+    static const struct http_transfer_ops ops = {.done = done};
+    const struct http_transfer_request request = {
+        .ops = &ops, .url = "http://plc.test:1/", .timeout_ms = 20};
+    struct http_transfer_pool *pool;
+    struct http_transfer *transfer;
+
+    is_silent = true;
+    cr_assert_eq(http_transfer_pool_new(1, &pool), ERR_OK);
+    cr_assert_eq(http_transfer_start(pool, &request, &transfer), ERR_OK);
+    while (!seen.is_done || lookups < 2)
+        http_transfer_run(pool, 10);
+    cr_assert(strstr(seen.result.detail, "during the DNS lookup"), "%s", seen.result.detail);
+    do { /* Each new lookup hangs, so only the cache can lead to the closed port. */
+        is_silent = seen.is_done = false;
+        http_transfer_run(pool, 10);
+        is_silent = true;
+        cr_assert_eq(http_transfer_start(pool, &request, &transfer), ERR_OK);
+        while (!seen.is_done)
+            http_transfer_run(pool, 10);
+    } while (strstr(seen.result.detail, "refused") == NULL);
+    is_silent = false;
+    http_transfer_pool_free(pool);
 }
