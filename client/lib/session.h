@@ -11,8 +11,10 @@
  *
  * SILENCE  A node that is frozen or has lost power closes no connection. If a request gets no
  *          response, the session pings, and is *silent* once its patience is over without any
- *          bytes. That may be only a pause or a full link, so it stays open for three more seconds.
- *          Those begin when the ping has arrived, or the bytes before it have stopped moving.
+ *          bytes. That may be only a pause or a full link, so it stays open for three more seconds
+ *          and two round trips. Those begin when the ping has arrived, or the bytes before it have
+ *          stopped moving.
+ * OPENING  Each step has its own limit (connect_limits.h), which grows with the previous step.
  * Thread   The I/O thread's.
  */
 #ifndef CLIENT_LIB_SESSION_H
@@ -45,6 +47,7 @@ static inline bool session_address_is_path(const struct session_address *address
     return address->host[0] == '/';
 }
 
+struct proxy;
 struct session;
 struct tls;
 
@@ -75,13 +78,18 @@ struct session *session_new(uv_loop_t *loop, const struct session_address *addre
 void session_reassign(struct session *session, const struct session_address *address);
 /** Show this token after each HELLO. Borrowed for the session's life; NULL: none. */
 void session_set_token(struct session *session, const char *token);
+/** Connect through this proxy. Borrowed for the session's life; NULL: none. */
+void session_set_proxy(struct session *session, const struct proxy *proxy);
 /** Free a session, which has to be closed. */
 void session_free(struct session *session);
 
 /** Begin to connect, if the session is closed and has waited long enough since its last failure. */
 void session_open(struct session *session, uint64_t now_ns);
-/** Close now. on_closed follows. `why` is kept for session_why(). */
+/** Close now. on_closed follows. `why` is kept for session_why(); NULL keeps the last one. */
 void session_close(struct session *session, const char *why);
+/** Close a session whose owner has waited for `limit`, such as "5 s". session_why() names the step
+ * that is late, or keeps the reason for which the previous attempt has failed. */
+void session_time_out(struct session *session, const char *limit);
 
 bool session_is_closed(const struct session *session);
 bool session_is_ready(const struct session *session);
@@ -122,7 +130,8 @@ uint64_t session_silence_ns(const struct session *session, uint64_t now_ns);
 /** For how many shards the node could reach no leader, by its last topology on this connection. */
 uint32_t session_leaderless(const struct session *session);
 void session_set_leaderless(struct session *session, uint32_t shards);
-/** When the first attempt to connect last got a response; 0: never, or it has failed. */
+/** From when the owner's wait for the current step of connecting counts. It is in the future during
+ * a lookup, and on a slow link. 0: there is no progress, or each address has failed before. */
 uint64_t session_opening_ns(const struct session *session);
 /** How many attempts to connect have failed in a row. */
 uint32_t session_failures(const struct session *session);

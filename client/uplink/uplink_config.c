@@ -2,6 +2,7 @@
 
 #include <stdlib.h>
 
+#include "client/common/uplink/uplink_document.h"
 #include "client/uplink/local_site.h"
 
 static void read_target(struct yaml_value item, struct uplink_config *config)
@@ -29,6 +30,10 @@ static void read_target(struct yaml_value item, struct uplink_config *config)
     target->tls_cert = yaml_config_path(yaml_config_get(item, "tls_cert"), NULL);
     target->tls_key = yaml_config_path(yaml_config_get(item, "tls_key"), NULL);
     target->token_file = yaml_config_path(yaml_config_get(item, "token_file"), NULL);
+    target->proxy = uplink_document_read_proxy(yaml_config_get(item, "proxy"), "proxy_file");
+    target->proxy_file = yaml_config_path(yaml_config_get(item, "proxy_file"), NULL);
+    if (target->proxy != NULL && target->proxy_file != NULL)
+        yaml_config_fail(yaml_config_get(item, "proxy"), "give either proxy or proxy_file");
 }
 
 void uplink_config_take_keys(struct uplink_config *config, const struct uplink_keys *keys)
@@ -50,7 +55,7 @@ static void read_uplink(struct yaml_value item, struct uplink_config *config)
     struct yaml_value name;
 
     yaml_config_keys(item, "name, database, tables, to, into, tag, tls_ca, tls_cert, tls_key, "
-                           "token_file, user, every, bytes_per_second, deletes");
+                           "token_file, user, every, bytes_per_second, deletes, proxy, proxy_file");
     name = yaml_config_need(item, "name");
     config->target.name = yaml_config_text(name, "");
     if (uplink_keys_check_name(config->target.name) != ERR_OK)

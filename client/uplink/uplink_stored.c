@@ -8,12 +8,27 @@
 
 enum { FETCH_TIMEOUT_MS = 10000 };
 
+/* NULL: the listing lacks it, or `yaml` has an error. */
+static const char *copy_secret(struct yaml_config *yaml, const struct documents *listing,
+                               const char *name)
+{
+    const struct document *secret = documents_find(listing, slice_from_text(name));
+    char *copy = secret != NULL ? yaml_config_alloc(yaml, (size_t)secret->body->size + 1, 1) : NULL;
+
+    return copy != NULL ? memcpy(copy, secret->body->bytes, secret->body->size) : NULL;
+}
+
+static void erase_text(const char *text)
+{
+    if (text != NULL)
+        explicit_bzero((void *)(uintptr_t)text, strlen(text));
+}
+
 enum err uplink_stored_read(struct yaml_config *yaml, const struct documents *listing,
                             const struct document *uplink, struct uplink_config *ret_config)
 {
     struct uplink_config config = {0};
     struct uplink_document document;
-    const struct document *secret;
     enum err err = uplink_document_parse(yaml, uplink->name, document_body(uplink), &document);
 
     if (err != ERR_OK)
@@ -25,16 +40,17 @@ enum err uplink_stored_read(struct yaml_config *yaml, const struct documents *li
     config.target.center_ca = document.ca;
     if (document.invitation[0] != '\0')
         config.invitation = key_hash(document.invitation, strlen(document.invitation));
-    secret = documents_find(listing, slice_from_text(document.secret));
-    if (secret != NULL) {
-        char *token = yaml_config_alloc(yaml, (size_t)secret->body->size + 1, 1);
-
-        if (token == NULL)
-            return yaml_config_error(yaml);
-        config.target.token = memcpy(token, secret->body->bytes, secret->body->size);
-    }
-    err = center_directory_new(document.invitation, document.to, document.ca,
-                               &config.target.directory);
+    config.target.token = copy_secret(yaml, listing, document.secret);
+    config.target.proxy =
+        document.proxy != NULL ? document.proxy : copy_secret(yaml, listing, document.proxy_secret);
+    err = yaml_config_error(yaml);
+    if (err == ERR_OK && document.proxy_secret[0] != '\0' &&
+        (config.target.proxy == NULL || config.target.proxy[0] == '\0'))
+        err = err_set(ERR_INVALID, "the URL of its proxy is missing; run millrace config put %s -",
+                      document.proxy_secret);
+    if (err == ERR_OK)
+        err = center_directory_new(document.invitation, document.to, document.ca,
+                                   &config.target.directory);
     if (err != ERR_OK) {
         uplink_stored_erase(&config);
         return err;
@@ -86,7 +102,7 @@ enum err uplink_stored_fetch(struct yaml_config *yaml, const char *path, const c
 
 void uplink_stored_erase(const struct uplink_config *config)
 {
-    if (config->target.token != NULL)
-        explicit_bzero((void *)(uintptr_t)config->target.token, strlen(config->target.token));
+    erase_text(config->target.token);
+    erase_text(config->target.proxy);
     center_directory_free(config->target.directory);
 }

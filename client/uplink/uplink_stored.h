@@ -12,7 +12,7 @@
 #include "client/uplink/uplink_config.h"
 
 /** Read one uplink of a gateway's listing. If its token is missing, it fails when it connects.
- * Errors: those of uplink_document_parse(). */
+ * Errors: those of uplink_document_parse(); ERR_INVALID if the secret of its proxy is missing. */
 MUST_CHECK enum err uplink_stored_read(struct yaml_config *yaml, const struct documents *listing,
                                        const struct document *uplink,
                                        struct uplink_config *ret_config);
@@ -26,7 +26,7 @@ void uplink_stored_restore(const struct uplink_config *config, const struct docu
 MUST_CHECK enum err uplink_stored_fetch(struct yaml_config *yaml, const char *path,
                                         const char *name, struct uplink_config *ret_config);
 
-/** Overwrite the token of a configuration from these functions, and free the directory of its
+/** Overwrite the secrets of a configuration from these functions, and free the directory of its
  * center. Call it once, after its targets are freed and before its memory is. */
 void uplink_stored_erase(const struct uplink_config *config);
 

@@ -58,7 +58,8 @@ SUBJECTS = {
                           "query/rollups",
     "client/common/monitoring": "clients/problem_readers operate/gateway_flows operate/monitor operate/outages "
                                 "operate/problems operate/week",
-    "client/common/net": "operate/certificates operate/managed operate/revocations operate/tls* start/one_address",
+    "client/common/net": "operate/certificates operate/managed operate/revocations operate/tls* start/one_address "
+                         "operate/slow_networks operate/uplink_proxy",
     "client/common/payload": "write/coap write/mqtt_lists write/mqtt_times write/mqtt_try write/payload_types "
                              "write/sparkplug",
     "client/common/protocol": "operate/access operate/first_release operate/oldest_level operate/upgrade "

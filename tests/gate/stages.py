@@ -191,7 +191,7 @@ SOAK = isolated("soak", f"tests/soak/run --junit-xml {report('soak')}", PACKAGES
 # ---- The sweep stock ----
 
 DEFAULTS = pytest("stock-defaults", "checked", "tests/clients tests/integration tests/sitesim -m stock",
-                  jobs=3 * CORES + 2, purposes=FOR_CLIENTS)
+                  jobs=3 * CORES + 2, purposes=f"{FOR_CLIENTS} proxies")
 
 # ---- Coverage ----
 

@@ -29,7 +29,7 @@ class Link:
     """`bytes_per_second` (0: no limit) and `delay` (seconds, one way) may be changed at any time."""
 
     def __init__(self, ports: int | Sequence[int], bytes_per_second: float = 0, delay: float = 0,
-                 keep_history: bool = False):
+                 keep_history: bool = False, port: int = 0):
         self.ports = [ports] if isinstance(ports, int) else list(ports)
         self.bytes_per_second = bytes_per_second
         self.delay = delay
@@ -47,7 +47,7 @@ class Link:
         self._loop = asyncio.new_event_loop()
         self._thread = threading.Thread(target=self._loop.run_forever, daemon=True)
         self._thread.start()
-        self._server = self._run(asyncio.start_server(self._serve, "127.0.0.1", 0))
+        self._server = self._run(asyncio.start_server(self._serve, "127.0.0.1", port))
         self.port: int = self._server.sockets[0].getsockname()[1]
         self.address = f"127.0.0.1:{self.port}"
 

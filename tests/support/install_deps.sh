@@ -158,6 +158,7 @@ for purpose in "$@"; do
     targets) more="influxdb victoria-metrics" ;;
     webhooks) more="prometheus-alertmanager"
         install_ntfy ;;
+    proxies) more="squid tinyproxy-bin" ;;
     agents) more="haproxy prometheus" ;;
     guest) more="busybox qemu-system-x86" ;;
     prometheus) more="prometheus prometheus-alertmanager prometheus-node-exporter python3-numpy" ;;
@@ -182,7 +183,7 @@ for purpose in "$@"; do
         install_asyncua ;;
     kubernetes) more="iproute2 libcoap3-bin openssl python3-pytest python3-yaml"
         install_kubernetes ;;
-    *) echo "$purpose: unknown; known are build, quickstart, style, quick, package, wheel, extension, arm64, armhf, test, lint, inspect, trees, debian, clients, drivers, devices, python, agents, guest, prometheus, webhooks, targets, browser, embedded, fleet, new-ansible, soak, arrow, spark, superset, node-opcua, asyncua, kubernetes" >&2
+    *) echo "$purpose: unknown; known are build, quickstart, style, quick, package, wheel, extension, arm64, armhf, test, lint, inspect, trees, debian, clients, drivers, devices, python, agents, proxies, guest, prometheus, webhooks, targets, browser, embedded, fleet, new-ansible, soak, arrow, spark, superset, node-opcua, asyncua, kubernetes" >&2
         exit 2 ;;
     esac
     packages="$packages $more"

@@ -131,24 +131,38 @@ enum err cli_uplink_stored_add(struct millrace *m, struct slice storage, json_t 
 
 /* ---- remove -------------------------------------------------------------------------------- */
 
-/* Drop the uplink, and its token unless another uplink uses that too. */
+static bool is_shared(const struct documents *all, const struct document *uplink,
+                      const struct document *secret)
+{
+    uint32_t count;
+    const struct document *others = documents_with_prefix(all, UPLINK_DOCUMENT_PREFIX, &count);
+    const struct document *secrets[UPLINK_DOCUMENT_SECRETS];
+
+    for (uint32_t i = 0; i < count; i++) {
+        uplink_document_secrets(all, &others[i], secrets);
+        if (&others[i] != uplink && (secrets[0] == secret || secrets[1] == secret))
+            return true;
+    }
+    return false;
+}
+
+/* Drop the uplink, and its secrets unless another uplink uses them too. */
 static enum err drop(struct millrace *m, const struct documents *all, const struct document *uplink)
 {
-    const struct document *secret = uplink_document_secret(all, uplink), *others;
-    struct config_edit edits[2] = {
+    const struct document *secrets[UPLINK_DOCUMENT_SECRETS];
+    struct config_edit edits[1 + UPLINK_DOCUMENT_SECRETS] = {
         {{.name = slice_from_text(uplink->name), .drop = true}, uplink->version}};
     struct config_outcome outcome;
-    uint32_t count;
+    uint32_t count = 1;
     enum err err;
 
-    others = documents_with_prefix(all, UPLINK_DOCUMENT_PREFIX, &count);
-    for (uint32_t i = 0; i < count; i++)
-        if (&others[i] != uplink && uplink_document_secret(all, &others[i]) == secret)
-            secret = NULL;
-    if (secret != NULL)
-        edits[1] = (struct config_edit){{.name = slice_from_text(secret->name), .drop = true},
-                                        secret->version};
-    err = client_config_change(m, edits, secret != NULL ? 2 : 1, 0, &outcome);
+    uplink_document_secrets(all, uplink, secrets);
+    for (size_t i = 0; i < UPLINK_DOCUMENT_SECRETS; i++)
+        if (secrets[i] != NULL && (i == 0 || secrets[i] != secrets[0]) &&
+            !is_shared(all, uplink, secrets[i]))
+            edits[count++] = (struct config_edit){
+                {.name = slice_from_text(secrets[i]->name), .drop = true}, secrets[i]->version};
+    err = client_config_change(m, edits, count, 0, &outcome);
     if (err == ERR_OK && outcome.result == CONFIG_CONFLICT)
         return err_set(ERR_SEQUENCE, "somebody else has just changed it; run the command again");
     return err;

@@ -3,10 +3,9 @@
 #include <inttypes.h>
 
 #include "client/cli/common/cli_changes.h"
+#include "client/cli/site/cli_redeem.h"
 #include "client/common/net/clone_probe.h"
 #include "client/common/net/pinned_conn.h"
-
-enum { ATTEMPT_MS = 10000 };
 
 struct subject {
     const struct cli_directory *directory;
@@ -89,8 +88,8 @@ static int check_token(const struct cli_machine *machine, const void *input, voi
         if (clone_probe_finds(&probe, site->addresses[i].host, site->addresses[i].port))
             return refuse_copy(machine, subject->directory, site->addresses[i].host);
     for (uint32_t i = 0; i < site->address_count; i++) {
-        if (pinned_conn_open(&conn, site, &site->addresses[i],
-                             clk_now_ns() + ATTEMPT_MS * (uint64_t)NS_PER_MS) == ERR_OK) {
+        if (pinned_conn_open(&conn, site, &site->addresses[i], NULL, CLI_REDEEM_STEP_MS) ==
+            ERR_OK) {
             pinned_conn_close(&conn);
             return CLI_OK;
         }

@@ -26,6 +26,8 @@ static const char usage[] =
     "                          ~/.config/millrace/client.conf)\n"
     "  --name NAME             uplink: its name (default: the center's)\n"
     "  --node HOST:PORT[,...]  uplink: the nodes of this site, as for other commands\n"
+    "  --proxy URL             uplink: reach the center through http://[USER@]HOST:PORT; with a\n"
+    "                          user, it prompts for the password\n"
     "  --no-start              do not use systemd; with another --config, root is not needed\n"
     "  --timeout DURATION      how long to wait while nothing advances (default: 1m)\n"
     "\n"
@@ -63,6 +65,7 @@ static const struct cli_use rows[] = {
     {"node", UPLINK, NULL},
     {"db", UPLINK, NULL},
     {"name", UPLINK, NULL},
+    {"proxy", UPLINK, NULL},
     {0},
 };
 
@@ -102,11 +105,9 @@ int cli_join(int argc, char **argv)
     struct cli_join_uplink_options uplink = {0};
     const char *peers = NULL;
     const struct cli_option options[] = {
-        CLI_MACHINE_OPTIONS(&machine),
-        CLI_CONNECT_OPTIONS(&uplink.connect),
-        {"name", .text = &uplink.name},
-        {"peer", .text = &peers},
-        {0},
+        CLI_MACHINE_OPTIONS(&machine),  CLI_CONNECT_OPTIONS(&uplink.connect),
+        {"name", .text = &uplink.name}, {"proxy", .text = &uplink.proxy},
+        {"peer", .text = &peers},       {0},
     };
     const struct cli_uses uses = {"join", options, rows};
     struct invitation_token token;
@@ -118,7 +119,7 @@ int cli_join(int argc, char **argv)
         return code;
     if (argc > 1)
         return cli_usage("join", "too many arguments; put a token with line breaks in quotes");
-    if (argc == 0 && !machine.set_aside && cli_option_given("db name node ") == NULL &&
+    if (argc == 0 && !machine.set_aside && cli_option_given("db name node proxy ") == NULL &&
         cli_join_node_is_member(&machine)) {
         code = cli_uses_check(&uses, MEMBER, "a node without a token", NULL);
         if (code == CLI_OK)

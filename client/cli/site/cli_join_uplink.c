@@ -1,5 +1,6 @@
 #include "client/cli/site/cli_join_uplink.h"
 
+#include <ctype.h>
 #include <limits.h>
 #include <stdlib.h>
 #include <unistd.h>
@@ -34,6 +35,8 @@ struct joiner {
     struct yaml_config *yaml;           /* Owned: the memory of `uplink`. */
     struct uplink_document uplink;      /* The one that was parsed last. */
     uint64_t claims;                    /* How many the uplink had made before the join. */
+    char proxy_url[PROXY_URL_MAX];      /* Empty if there is no proxy. */
+    struct proxy proxy;
     struct join_request request;
     struct cli_redeemed redeemed;
 };
@@ -63,6 +66,58 @@ static const char *into_within(const struct uplink_document *uplink, const char 
     return strcmp(into, database) == 0 || slice_is(policy_owner(slice_from_text(into)), database)
                ? into
                : NULL;
+}
+
+/* ---- The proxy ----------------------------------------------------------------------------- */
+
+static bool has_login(const struct joiner *joiner)
+{
+    return strchr(joiner->proxy_url, '@') != NULL;
+}
+
+/* Put a password that is typed, or is on standard input, into the URL. */
+static enum err add_password(struct joiner *joiner, const char *given)
+{
+    const char *at = strrchr(given, '@');
+    char line[PROXY_URL_MAX / 4], *out = joiner->proxy_url + (at - given);
+    char *password =
+        isatty(STDIN_FILENO) ? getpass("The proxy's password: ") : fgets(line, sizeof line, stdin);
+    size_t size = password != NULL ? strcspn(password, "\r\n") : 0;
+
+    if (size == 0 || strlen(given) + 3 * size + 1 >= PROXY_URL_MAX)
+        return err_set(ERR_INVALID, "expected the user's password on standard input");
+    *out++ = ':';
+    for (size_t i = 0; i < size; i++)
+        out += snprintf(out, sizeof "%FF", isalnum((unsigned char)password[i]) ? "%c" : "%%%02X",
+                        (unsigned char)password[i]);
+    memcpy(out, at, strlen(at) + 1);
+    explicit_bzero(password, size);
+    return proxy_parse(slice_from_text(joiner->proxy_url), &joiner->proxy);
+}
+
+static enum err take_proxy(struct joiner *joiner, const char *argument)
+{
+    enum err err = proxy_parse(slice_from_text(argument), &joiner->proxy);
+
+    (void)snprintf(joiner->proxy_url, sizeof joiner->proxy_url, "%s", argument);
+    if (err == ERR_OK && has_login(joiner) && !joiner->proxy.has_password)
+        err = add_password(joiner, argument);
+    memset((char *)(uintptr_t)argument, 'x', strlen(argument)); /* Other users can see it. */
+    return err;
+}
+
+/* A repeat stores nothing. A secret cannot be read back, so it is not compared. */
+static enum err check_stored_proxy(const struct joiner *joiner)
+{
+    const struct uplink_document *old = &joiner->uplink;
+
+    if (joiner->proxy_url[0] == '\0' || (has_login(joiner) && old->proxy_secret[0] != '\0') ||
+        (old->proxy != NULL && strcmp(old->proxy, joiner->proxy_url) == 0))
+        return ERR_OK;
+    return err_set(ERR_INVALID,
+                   "%s has used this invitation without this proxy; set its key `proxy` with "
+                   "millrace config get and put",
+                   joiner->name);
 }
 
 /* ---- Checking this site -------------------------------------------------------------------- */
@@ -140,7 +195,7 @@ static enum err find_repeat(struct joiner *joiner, bool *ret_found)
         *ret_found = true;
         if (strcmp(joiner->uplink.keys.database, joiner->database) == 0 &&
             (joiner->chosen_name == NULL || strcmp(joiner->chosen_name, name_of(joiner)) == 0))
-            return ERR_OK;
+            return check_stored_proxy(joiner);
     }
     return !*ret_found
                ? ERR_OK
@@ -160,6 +215,8 @@ static enum err choose_name(struct joiner *joiner, const char *name, const char 
                    (int)UPLINK_NAME_MAX, name);
     if (err != ERR_OK || documents_check_name(slice_from_text(joiner->name)) != ERR_OK)
         return err_wrap(ERR_INVALID, "choose another --name");
+    if (text_has_suffix(name, UPLINK_DOCUMENT_PROXY)) /* Its token would replace another's proxy. */
+        return err_set(ERR_INVALID, "choose a --name that does not end in " UPLINK_DOCUMENT_PROXY);
     joiner->predecessor = documents_find(&joiner->stored.documents, slice_from_text(joiner->name));
     if (joiner->predecessor == NULL && joiner->stored.documents.count >= UPLINKS_MAX)
         return err_set(ERR_LIMIT, "a site stores at most %d uplinks", UPLINKS_MAX);
@@ -230,7 +287,8 @@ static enum err redeem(struct joiner *joiner)
         err = cli_private_file_write(joiner->pending, token);
     if (err != ERR_OK)
         return err;
-    err = cli_redeem(joiner->token, &joiner->request, joiner->timeout_ms, &joiner->redeemed);
+    err = cli_redeem_through(joiner->proxy_url[0] != '\0' ? &joiner->proxy : NULL, joiner->token,
+                             &joiner->request, joiner->timeout_ms, &joiner->redeemed);
     if (err != ERR_OK && err != ERR_TIMEOUT && is_new)
         (void)unlink(joiner->pending);
     return err;
@@ -247,7 +305,8 @@ static void put_key(struct bytes *out, const char *key, struct slice value)
 /* A new invitation keeps what an operator has tuned. */
 static enum err put_tuning(const struct joiner *joiner, struct bytes *out)
 {
-    static const char *const keys[] = {"deletes", "tables", "every", "bytes_per_second"};
+    static const char *const keys[] = {"deletes", "tables", "every", "bytes_per_second", "proxy"};
+    size_t count = sizeof keys / sizeof *keys - (joiner->proxy_url[0] != '\0');
     enum err err = ERR_OK;
 
     /* The default is spelled out, since a gateway of release 0.14.0 has another one. */
@@ -255,7 +314,7 @@ static enum err put_tuning(const struct joiner *joiner, struct bytes *out)
         bytes_put_text(out, "deletes: forward-except-pruning\n");
         return ERR_OK;
     }
-    for (size_t i = 0; i < sizeof keys / sizeof *keys && err == ERR_OK; i++) {
+    for (size_t i = 0; i < count && err == ERR_OK; i++) {
         struct yaml_value value = yaml_config_get(joiner->uplink.root, keys[i]);
 
         if (!yaml_config_has(value))
@@ -286,6 +345,13 @@ static enum err put_document(const struct joiner *joiner, struct bytes *out)
     bytes_put_text(out, "token: {secret: " UPLINK_DOCUMENT_SECRET);
     bytes_put_text(out, name_of(joiner));
     bytes_put_text(out, "}\n");
+    if (has_login(joiner)) {
+        bytes_put_text(out, "proxy: {secret: " UPLINK_DOCUMENT_SECRET);
+        bytes_put_text(out, name_of(joiner));
+        bytes_put_text(out, UPLINK_DOCUMENT_PROXY "}\n");
+    } else if (joiner->proxy_url[0] != '\0') {
+        put_key(out, "proxy", slice_from_text(joiner->proxy_url));
+    }
     put_key(out, "invitation", slice_from_text(cli_redeem_id(joiner->token).text));
     put_key(out, "center", (struct slice){node->uri, node->site_at + node->site_size});
     bytes_put_text(out, "ca: |\n  ");
@@ -316,7 +382,6 @@ static enum err read_record(const struct joiner *joiner, struct uplink_record *r
 
 static enum err store(struct joiner *joiner)
 {
-    char secret[DOCUMENT_NAME_MAX + 1];
     struct config_outcome outcome = {0};
     struct uplink_record record = {0};
     struct bytes text = {0};
@@ -324,19 +389,19 @@ static enum err store(struct joiner *joiner)
     struct config_edit edits[] = {
         {{.name = slice_from_text(joiner->name), .body = bytes_text(&text)},
          joiner->predecessor != NULL ? joiner->predecessor->version : 0},
-        {{.body = slice_from_text(joiner->request.token)}, CONFIG_ANY_BASE}};
+        {{.body = slice_from_text(joiner->request.token)}, CONFIG_ANY_BASE},
+        {{.body = slice_from_text(joiner->proxy_url)}, CONFIG_ANY_BASE}};
 
-    (void)snprintf(secret, sizeof secret, DOCUMENT_SECRETS UPLINK_DOCUMENT_SECRET "%.*s",
-                   (int)UPLINK_NAME_MAX, name_of(joiner));
-    edits[1].edit.name = slice_from_text(secret);
     if (err == ERR_OK)
         err = parse(joiner, joiner->name, bytes_text(&text));
+    edits[1].edit.name = slice_from_text(joiner->uplink.secret);
+    edits[2].edit.name = slice_from_text(joiner->uplink.proxy_secret);
     if (err == ERR_OK)
         err = read_record(joiner, &record);
     joiner->claims = record.counter;
     cli_changes_note();
     if (err == ERR_OK)
-        err = client_config_change(joiner->m, edits, 2, 0, &outcome);
+        err = client_config_change(joiner->m, edits, has_login(joiner) ? 3 : 2, 0, &outcome);
     if (err == ERR_OK && outcome.result == CONFIG_CONFLICT)
         err = err_set(ERR_SEQUENCE, "somebody else has changed %s", joiner->name);
     bytes_fini(&text);
@@ -433,6 +498,8 @@ int cli_join_uplink(const struct invitation_token *token,
     if (connect.database == NULL)
         return cli_usage("join", "this invitation is from a center; name the database to send "
                                  "with --db");
+    if (options->proxy != NULL && take_proxy(&joiner, options->proxy) != ERR_OK)
+        return cli_usage("join", "--proxy: %s", err_detail());
     joiner.token = token;
     joiner.database = connect.database;
     joiner.chosen_name = options->name;

@@ -1,7 +1,7 @@
 /*
  * cli_join_uplink.h - connects a managed site to the center that has invited it.
  *
- *    check the site --> save a new token in a file --> JOIN --> one entry: the secret and the
+ *    check the site --> save a new token in a file --> JOIN --> one entry: the secrets and the
  *    uplink --> remove the file --> wait until the center has accepted a gateway
  *
  * REPEATS  A repeat of JOIN needs the same token, and a stored secret cannot be read back. So the
@@ -19,6 +19,7 @@
 struct cli_join_uplink_options {
     struct millrace_options connect; /* This site, and the database to send. */
     const char *name;                /* NULL: the center's cluster.id. */
+    const char *proxy; /* An argument with its URL, which is overwritten; NULL: there is none. */
 };
 
 int cli_join_uplink(const struct invitation_token *token,

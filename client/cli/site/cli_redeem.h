@@ -11,11 +11,15 @@
 #ifndef CLIENT_CLI_SITE_CLI_REDEEM_H
 #define CLIENT_CLI_SITE_CLI_REDEEM_H
 
+#include "client/common/net/connect_limits.h"
 #include "client/common/net/identity.h"
+#include "client/common/net/proxy.h"
 #include "client/common/protocol/join_wire.h"
 
 enum {
     CLI_REDEEM_TIMEOUT_MS = 30000,
+    /* For each step of an attempt: a round trip, after TCP has repeated a packet. */
+    CLI_REDEEM_STEP_MS = (CONNECT_LIMIT_RETRY_TRIPS + 1) * CONNECT_LIMIT_TRIP_MS,
     CLI_REDEEM_NODES_MAX = INVITATION_ADDRESSES_MAX * (SITE_HOST_MAX + sizeof "[]:65535,"),
 };
 
@@ -48,5 +52,10 @@ struct cli_redeemed {
 MUST_CHECK enum err cli_redeem(const struct invitation_token *token,
                                const struct join_request *request, uint32_t timeout_ms,
                                struct cli_redeemed *ret_redeemed);
+/** The same through a proxy, unless that is NULL. */
+MUST_CHECK enum err cli_redeem_through(const struct proxy *proxy,
+                                       const struct invitation_token *token,
+                                       const struct join_request *request, uint32_t timeout_ms,
+                                       struct cli_redeemed *ret_redeemed);
 
 #endif

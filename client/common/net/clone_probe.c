@@ -48,6 +48,5 @@ bool clone_probe_finds(const struct clone_probe *probe, const char *host, uint16
     if (port == probe->native_port && !may_be_elsewhere(probe->listen_host, host))
         return false;
     (void)snprintf(address.host, sizeof address.host, "%s", host);
-    return pinned_conn_finds_key(probe->key, &address,
-                                 clk_now_ns() + CLONE_PROBE_MS * (uint64_t)NS_PER_MS);
+    return pinned_conn_finds_key(probe->key, &address, CLONE_PROBE_MS);
 }

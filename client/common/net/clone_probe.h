@@ -4,7 +4,7 @@
  * Peers stop a copy of a member, but a copy of a site's only node has no peers. It does know where
  * the original was, and a TLS handshake there proves who has the key. No frame is sent.
  *
- * LIMITS   CLONE_PROBE_MS, apart from resolving a name.
+ * LIMITS   CLONE_PROBE_MS for TCP to each address, and for TLS, apart from resolving a name.
  * Thread   Any. Blocks on the network.
  */
 #ifndef CLIENT_COMMON_NET_CLONE_PROBE_H

@@ -92,7 +92,11 @@ static enum err encrypt(struct conn *conn, struct tls *tls, enum tls_side side, 
 
 enum err conn_encrypt(struct conn *conn, struct tls *tls)
 {
-    return encrypt(conn, tls, TLS_TO_NODE, true);
+    enum err err = encrypt(conn, tls, TLS_TO_NODE, true);
+
+    if (conn->tls != NULL && conn->connected != NULL)
+        conn_tls_greet(conn->tls);
+    return err;
 }
 
 enum err conn_accept(struct conn *conn, struct listener *listener)

@@ -109,9 +109,9 @@ MUST_CHECK enum err conn_connect(struct conn *conn, const struct sockaddr *addre
 MUST_CHECK enum err conn_connect_path(struct conn *conn, const char *path,
                                       void (*connected)(struct conn *conn, enum err err));
 
-/** To be called before conn_connect(): speak TLS with a node. connected() comes when both sides
- * know each other, or with ERR_VERSION: the other one seems to know nothing of TLS. `tls` is
- * borrowed; NULL: nothing happens. ERR_NO_MEMORY. */
+/** Speak TLS with a node. Call it before conn_connect(), or once a tunnel is open. connected() then
+ * comes when both sides know each other, or with ERR_VERSION: the other one seems to know nothing
+ * of TLS. `tls` is borrowed; NULL: nothing happens. ERR_NO_MEMORY. */
 MUST_CHECK enum err conn_encrypt(struct conn *conn, struct tls *tls);
 
 /** Send no more probes, because the protocol notices by itself when the other side is gone. */

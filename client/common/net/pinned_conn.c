@@ -10,26 +10,36 @@
 #include <openssl/ssl.h>
 
 #include "client/common/net/ca_pin.h"
+#include "client/common/net/connect_limits.h"
 #include "client/common/net/key_pair.h"
 #include "client/common/net/networks.h"
 #include "client/common/protocol/frame.h"
 #include "client/common/protocol/message.h"
+#include "storage/base/integers.h"
 
 /* ---- The socket ------------------------------------------------------------------------------ */
+
+static void begin_step(struct pinned_conn *conn, const char *name, uint32_t limit_ms)
+{
+    conn->step.name = name;
+    conn->step.limit_ms = limit_ms;
+    conn->step.deadline_ns = clk_now_ns() + limit_ms * (uint64_t)NS_PER_MS;
+}
 
 static enum err wait_for(const struct pinned_conn *conn, short events)
 {
     struct pollfd poll_fd = {.fd = conn->fd, .events = events};
 
-    for (uint64_t now_ns = clk_now_ns(); now_ns < conn->deadline_ns; now_ns = clk_now_ns()) {
-        int ready = poll(&poll_fd, 1, (int)((conn->deadline_ns - now_ns) / NS_PER_MS) + 1);
+    for (uint64_t now_ns = clk_now_ns(); now_ns < conn->step.deadline_ns; now_ns = clk_now_ns()) {
+        int ready = poll(&poll_fd, 1, (int)((conn->step.deadline_ns - now_ns) / NS_PER_MS) + 1);
 
         if (ready > 0)
             return ERR_OK;
         if (ready < 0 && errno != EINTR)
             return err_set(ERR_IO, "%s", strerror(errno));
     }
-    return err_set(ERR_IO, "timed out");
+    return err_set(ERR_IO, "no response to %s within %g s", conn->step.name,
+                   conn->step.limit_ms / 1e3);
 }
 
 static enum err connect_socket(struct pinned_conn *conn, const struct addrinfo *to)
@@ -55,33 +65,79 @@ static enum err connect_socket(struct pinned_conn *conn, const struct addrinfo *
     return ERR_OK;
 }
 
-/* A name may have several addresses, of which the node listens on one. Each gets an equal share of
- * the remaining time. */
-static enum err connect_host(struct pinned_conn *conn, const struct invitation_address *address)
+/* A name may have several addresses, of which the node listens on one. */
+static enum err connect_host(struct pinned_conn *conn, const char *host, uint16_t port)
 {
     const struct addrinfo hints = {.ai_socktype = SOCK_STREAM, .ai_flags = AI_NUMERICSERV};
-    uint64_t deadline_ns = conn->deadline_ns, left = 0;
     struct addrinfo *list;
-    char port[8];
+    char service[8];
     enum err err = ERR_IO;
     int code;
 
-    (void)snprintf(port, sizeof port, "%u", address->port);
-    code = getaddrinfo(address->host, port, &hints, &list);
+    (void)snprintf(service, sizeof service, "%u", port);
+    code = getaddrinfo(host, service, &hints, &list);
     if (code != 0)
-        return err_set(ERR_IO, "%s", gai_strerror(code));
-    for (const struct addrinfo *to = list; to != NULL; to = to->ai_next)
-        left++;
+        return err_set(ERR_IO, "cannot resolve the hostname: %s", gai_strerror(code));
     for (const struct addrinfo *to = list; to != NULL && err != ERR_OK; to = to->ai_next) {
-        uint64_t now_ns = clk_now_ns();
-
         pinned_conn_close(conn);
-        conn->deadline_ns = now_ns + (deadline_ns > now_ns ? deadline_ns - now_ns : 0) / left--;
+        begin_step(conn, "the TCP handshake",
+                   to->ai_next != NULL ? min_u32(conn->step_ms, CONNECT_LIMIT_TCP_MS)
+                                       : conn->step_ms);
         err = connect_socket(conn, to);
     }
-    conn->deadline_ns = deadline_ns;
     freeaddrinfo(list);
     return err;
+}
+
+static enum err send_all(const struct pinned_conn *conn, struct slice bytes)
+{
+    for (size_t at = 0; at < bytes.size;) {
+        ssize_t sent;
+
+        if (wait_for(conn, POLLOUT) != ERR_OK)
+            return ERR_IO;
+        sent = send(conn->fd, bytes.data + at, bytes.size - at, MSG_NOSIGNAL);
+        if (sent < 0 && errno != EAGAIN && errno != EINTR)
+            return err_set(ERR_IO, "%s", strerror(errno));
+        at += sent > 0 ? (size_t)sent : 0;
+    }
+    return ERR_OK;
+}
+
+static enum err await_tunnel(const struct pinned_conn *conn, uint16_t port)
+{
+    struct proxy_reply reply = {0};
+    enum err err = ERR_END;
+
+    while (err == ERR_END) {
+        char bytes[1024];
+        ssize_t got;
+
+        if (wait_for(conn, POLLIN) != ERR_OK)
+            return ERR_IO;
+        got = recv(conn->fd, bytes, sizeof bytes, 0);
+        if (got == 0 || (got < 0 && errno != EAGAIN && errno != EINTR))
+            return err_set(ERR_IO, PROXY_TEXT " closed the connection");
+        if (got > 0)
+            err = proxy_take_reply(&reply, conn->proxy, port, (struct slice){bytes, (size_t)got});
+    }
+    return err;
+}
+
+static enum err open_tunnel(struct pinned_conn *conn, const struct invitation_address *address)
+{
+    const struct proxy *proxy = conn->proxy;
+    struct bytes request = {0};
+    enum err err = connect_host(conn, proxy->host, proxy->port);
+
+    if (err != ERR_OK)
+        return err_wrap(err, PROXY_TEXT " %s:%u", proxy->host, proxy->port);
+    begin_step(conn, "the request to " PROXY_TEXT, CONNECT_LIMIT_TUNNEL_MS);
+    err = proxy_put_request(proxy, address->host, address->port, &request);
+    if (err == ERR_OK)
+        err = send_all(conn, bytes_text(&request));
+    bytes_wipe(&request);
+    return err == ERR_OK ? await_tunnel(conn, address->port) : err;
 }
 
 /* ---- TLS ------------------------------------------------------------------------------------- */
@@ -93,16 +149,8 @@ static enum err flush(struct pinned_conn *conn)
     char *bytes;
     size_t size = (size_t)BIO_get_mem_data(out, &bytes);
 
-    for (size_t at = 0; at < size;) {
-        ssize_t sent;
-
-        if (wait_for(conn, POLLOUT) != ERR_OK)
-            return ERR_IO;
-        sent = send(conn->fd, bytes + at, size - at, MSG_NOSIGNAL);
-        if (sent < 0 && errno != EAGAIN && errno != EINTR)
-            return err_set(ERR_IO, "%s", strerror(errno));
-        at += sent > 0 ? (size_t)sent : 0;
-    }
+    if (send_all(conn, (struct slice){bytes, size}) != ERR_OK)
+        return ERR_IO;
     (void)BIO_reset(out);
     return ERR_OK;
 }
@@ -162,9 +210,11 @@ static enum err new_session(struct pinned_conn *conn)
 
 static enum err shake_hands(struct pinned_conn *conn, const struct invitation_address *address)
 {
-    enum err err = connect_host(conn, address);
+    enum err err = conn->proxy != NULL ? open_tunnel(conn, address)
+                                       : connect_host(conn, address->host, address->port);
     int result;
 
+    begin_step(conn, "the TLS handshake", conn->step_ms);
     if (err == ERR_OK)
         err = new_session(conn);
     while (err == ERR_OK && (result = SSL_connect(conn->session)) != 1)
@@ -173,9 +223,9 @@ static enum err shake_hands(struct pinned_conn *conn, const struct invitation_ad
 }
 
 bool pinned_conn_finds_key(const uint8_t *key, const struct invitation_address *address,
-                           uint64_t deadline_ns)
+                           uint32_t step_ms)
 {
-    struct pinned_conn conn = {.fd = -1, .key = key, .deadline_ns = deadline_ns};
+    struct pinned_conn conn = {.fd = -1, .key = key, .step_ms = step_ms};
     bool is_found =
         shake_hands(&conn, address) == ERR_OK && SSL_get0_peer_certificate(conn.session) != NULL;
 
@@ -184,11 +234,12 @@ bool pinned_conn_finds_key(const uint8_t *key, const struct invitation_address *
 }
 
 enum err pinned_conn_open(struct pinned_conn *conn, const struct invitation_site *site,
-                          const struct invitation_address *address, uint64_t deadline_ns)
+                          const struct invitation_address *address, const struct proxy *proxy,
+                          uint32_t step_ms)
 {
     enum err err;
 
-    *conn = (struct pinned_conn){.fd = -1, .site = site, .deadline_ns = deadline_ns};
+    *conn = (struct pinned_conn){.fd = -1, .site = site, .proxy = proxy, .step_ms = step_ms};
     err = shake_hands(conn, address);
     if (err == ERR_OK && conn->node.node == 0)
         err = err_set(ERR_DENIED, "it has presented no certificate");
@@ -269,8 +320,10 @@ enum err pinned_conn_call(struct pinned_conn *conn, uint16_t type, const struct 
 {
     struct message_error error;
     uint16_t got = 0;
-    enum err err = send_frame(conn, type, request);
+    enum err err;
 
+    begin_step(conn, type == FRAME_HELLO ? "HELLO" : "the request", conn->step_ms);
+    err = send_frame(conn, type, request);
     if (err == ERR_OK)
         err = read_frame(conn, &got, ret_payload);
     if (err != ERR_OK || got == type + 1)

@@ -24,6 +24,7 @@ static void closed_cb(uv_handle_t *bell)
         resolve->done(resolve, failed(gai_strerror(result.status)), NULL);
         return;
     }
+    resolve->count = result.count;
     address = &result.addresses[resolve->attempts++ % result.count];
     if (address->ss_family == AF_INET)
         ((struct sockaddr_in *)address)->sin_port = htons(resolve->port);

@@ -25,6 +25,7 @@ struct resolve { /* Zeroed, it is valid. */
     uv_async_t bell; /* It is open while `running`. */
     uint16_t port;
     uint32_t attempts;
+    uint32_t count; /* How many addresses the last successful lookup has found. */
     /* Set by the user: leave out IPv6 addresses if this machine has none of its own, and IPv4
      * addresses likewise. */
     bool usable_only;

@@ -50,8 +50,7 @@ void url_fini(struct url *url)
     *url = (struct url){0};
 }
 
-/* Decode in place. False: an escape is incomplete, or stands for NUL. */
-static bool decode(char *text)
+bool url_decode(char *text)
 {
     char *out = text;
 
@@ -104,7 +103,7 @@ static enum err set_part(struct url *url, enum url_part part, struct slice value
                        "%s contains ?, & or =: parameters follow one ? and are separated by &; "
                        "elsewhere write %%3F, %%26 or %%3D",
                        names[part]);
-    if (!decode(text))
+    if (!url_decode(text))
         return err_set(ERR_INVALID, "%s has an invalid %% escape: write %% as %%25", names[part]);
     if (part != URL_TOKEN && has_token(text))
         return err_set(ERR_INVALID, "%s contains a token: pass it as ?token=", names[part]);

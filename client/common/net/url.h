@@ -45,4 +45,7 @@ bool url_is_meant(const char *text);
 MUST_CHECK enum err url_add(struct url *url, const char *text);
 void url_fini(struct url *url);
 
+/** Undo percent-encoding in place. False: an escape is incomplete, or stands for NUL. */
+bool url_decode(char *text);
+
 #endif

@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "client/common/net/proxy.h"
 #include "client/common/net/tls_keys.h"
 #include "client/common/protocol/invitation.h"
 
@@ -66,6 +67,28 @@ static void read_secret(struct yaml_value token, char ret_name[DOCUMENT_NAME_MAX
                          "expected the name of a secret that begins with " UPLINK_DOCUMENT_SECRET);
 }
 
+const char *uplink_document_read_proxy(struct yaml_value value, const char *instead)
+{
+    const char *url = yaml_config_text(value, NULL);
+    struct proxy proxy;
+
+    if (url != NULL && strchr(url, '@') != NULL)
+        yaml_config_fail(value, "backups have this text, so a URL with a login belongs in %s",
+                         instead);
+    else if (url != NULL && proxy_parse(slice_from_text(url), &proxy) != ERR_OK)
+        yaml_config_fail(value, "expected http://HOST:PORT");
+    return url;
+}
+
+static void read_proxy(struct yaml_value value, struct uplink_document *uplink)
+{
+    if (yaml_config_has(value) && !yaml_config_is_scalar(value))
+        read_secret(value, uplink->proxy_secret);
+    else
+        uplink->proxy =
+            uplink_document_read_proxy(value, "{secret: " UPLINK_DOCUMENT_SECRET "NAME}");
+}
+
 /* Gateways and backups get the whole text, so it must not contain a key. */
 static const char *read_ca(struct yaml_value value)
 {
@@ -89,12 +112,13 @@ enum err uplink_document_parse(struct yaml_config *yaml, const char *name, struc
     uplink.name = copy != NULL ? memcpy(copy, own, strlen(own) + 1) : "";
     uplink.root = yaml_config_parse(yaml, name, body);
     yaml_config_keys(uplink.root, "database, tables, to, into, tag, center, ca, token, invitation, "
-                                  "every, bytes_per_second, deletes");
+                                  "every, bytes_per_second, deletes, proxy");
     uplink_keys_read(uplink.root, UPLINK_DELETES_EXCEPT_PRUNING, &uplink.keys);
     uplink.to = read_addresses(yaml_config_need(uplink.root, "to"));
     uplink.center = yaml_config_text(yaml_config_need(uplink.root, "center"), "");
     uplink.ca = read_ca(yaml_config_need(uplink.root, "ca"));
     read_secret(yaml_config_need(uplink.root, "token"), uplink.secret);
+    read_proxy(yaml_config_get(uplink.root, "proxy"), &uplink);
     uplink.invitation = yaml_config_text(yaml_config_get(uplink.root, "invitation"), "");
     err = yaml_config_error(yaml);
     if (err == ERR_OK)
@@ -119,16 +143,17 @@ enum err uplink_document_check(const char *name, struct slice body)
     return err;
 }
 
-const struct document *uplink_document_secret(const struct documents *all,
-                                              const struct document *uplink)
+void uplink_document_secrets(const struct documents *all, const struct document *uplink,
+                             const struct document *ret_secrets[UPLINK_DOCUMENT_SECRETS])
 {
     struct yaml_config *yaml = yaml_config_new();
-    const struct document *secret = NULL;
     struct uplink_document parsed;
 
+    ret_secrets[0] = ret_secrets[1] = NULL;
     if (yaml != NULL &&
-        uplink_document_parse(yaml, uplink->name, document_body(uplink), &parsed) == ERR_OK)
-        secret = documents_find(all, slice_from_text(parsed.secret));
+        uplink_document_parse(yaml, uplink->name, document_body(uplink), &parsed) == ERR_OK) {
+        ret_secrets[0] = documents_find(all, slice_from_text(parsed.secret));
+        ret_secrets[1] = documents_find(all, slice_from_text(parsed.proxy_secret));
+    }
     yaml_config_free(yaml);
-    return secret;
 }

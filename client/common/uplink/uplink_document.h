@@ -5,12 +5,13 @@
  *     to: hq.example.com:7400
  *     center: spiffe://millrace/site/hq      only a node of this site gets the token
  *     token: {secret: uplink-hq}
+ *     proxy: {secret: uplink-hq.proxy}       optional; or its URL, if that has no login
  *     invitation: 5f0c11d2                   optional; see uplink_identity.h
  *     ca: |
  *       -----BEGIN CERTIFICATE-----
  *
  * INVARIANTS  A document names no file and no socket, since it applies on every gateway's machine.
- *             Its secret's name begins with "uplink-", so gateways can get no other secret.
+ *             Its secrets' names begin with "uplink-", so gateways can get no other secret.
  * Memory      The YAML document owns the results.
  * Thread      That of the YAML document.
  */
@@ -22,9 +23,12 @@
 
 #define UPLINK_DOCUMENT_PREFIX "uplinks/"
 #define UPLINK_DOCUMENT_SECRET "uplink-"
+#define UPLINK_DOCUMENT_PROXY  ".proxy" /* `join` appends it to the name of the token's secret. */
 
 /* Gateways read the documents this often. */
 enum { UPLINK_DOCUMENT_POLL_MS = 1000 };
+
+enum { UPLINK_DOCUMENT_SECRETS = 2 };
 
 struct uplink_document {
     struct yaml_value root;
@@ -32,8 +36,10 @@ struct uplink_document {
     struct uplink_keys keys;
     const char *to; /* "HOST[:PORT],..." */
     const char *center, *ca;
-    const char *invitation;             /* Empty if absent. */
-    char secret[DOCUMENT_NAME_MAX + 1]; /* The whole name of the token's document. */
+    const char *invitation;                   /* Empty if absent. */
+    char secret[DOCUMENT_NAME_MAX + 1];       /* The whole name of the token's document. */
+    const char *proxy;                        /* Its URL; NULL if that is absent or a secret. */
+    char proxy_secret[DOCUMENT_NAME_MAX + 1]; /* Like `secret`; empty if there is none. */
 };
 
 /** Parse the document `name`, which begins with the prefix. `yaml` must have no error yet, and is
@@ -44,9 +50,13 @@ MUST_CHECK enum err uplink_document_parse(struct yaml_config *yaml, const char *
 /** Parse a document, and also check its certificate. The same errors. */
 MUST_CHECK enum err uplink_document_check(const char *name, struct slice body);
 
-/** The document in `all` that has the token of this uplink. NULL: there is none, or the uplink
- * cannot be parsed. */
-const struct document *uplink_document_secret(const struct documents *all,
-                                              const struct document *uplink);
+/** Find the documents in `all` that have the token and the proxy of this uplink. NULL: there is
+ * none, or the uplink cannot be parsed. */
+void uplink_document_secrets(const struct documents *all, const struct document *uplink,
+                             const struct document *ret_secrets[UPLINK_DOCUMENT_SECRETS]);
+
+/** Read the key `proxy` of an uplink as a URL without a login, or NULL if it is absent. `instead`
+ * says in an error where a login belongs. */
+const char *uplink_document_read_proxy(struct yaml_value value, const char *instead);
 
 #endif

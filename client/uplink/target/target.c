@@ -13,7 +13,7 @@
 #define BACKOFF_FIRST_NS UINT64_C(500000000)
 #define BACKOFF_MAX_NS   UINT64_C(60000000000)
 
-enum { TEXTS = 13 };
+enum { TEXTS = 15 };
 
 /* ---- Creating and freeing ------------------------------------------------------------------- */
 
@@ -23,7 +23,7 @@ static const char **text_at(struct target_options *options, size_t at)
                                  &options->into,       &options->tag,      &options->tls_ca,
                                  &options->tls_cert,   &options->tls_key,  &options->user,
                                  &options->token_file, &options->center,   &options->center_ca,
-                                 &options->token};
+                                 &options->token,      &options->proxy,    &options->proxy_file};
 
     return texts[at];
 }
@@ -63,10 +63,13 @@ void target_free(struct target *target)
         return;
     options = target->options;
     target->ops->free(target);
-    if (options.token != NULL)
-        explicit_bzero((void *)(uintptr_t)options.token, strlen(options.token));
-    for (size_t i = 0; i < TEXTS; i++)
-        free((void *)(uintptr_t)*text_at(&options, i));
+    for (size_t i = 0; i < TEXTS; i++) {
+        char *text = (char *)(uintptr_t)*text_at(&options, i);
+
+        if (text != NULL) /* Some are secrets. */
+            explicit_bzero(text, strlen(text));
+        free(text);
+    }
 }
 
 static enum err copy_token(const char *token, char ret_token[TARGET_TOKEN_SIZE])
@@ -90,6 +93,22 @@ enum err target_read_token(const struct target_options *options, char ret_token[
     err = secret_text_read(options->token_file, SECRET_TEXT_TRIMMED | SECRET_TEXT_MAY_WAIT,
                            TARGET_TOKEN_SIZE - 1, ret_token);
     return err == ERR_OK ? ERR_OK : err_set(err, "token_file %s", err_detail());
+}
+
+enum err target_read_proxy(const struct target_options *options, char ret_url[PROXY_URL_MAX],
+                           struct proxy *ret_proxy)
+{
+    enum err err = ERR_OK;
+
+    (void)snprintf(ret_url, PROXY_URL_MAX, "%s", options->proxy != NULL ? options->proxy : "");
+    if (options->proxy_file != NULL)
+        err = secret_text_read(options->proxy_file, SECRET_TEXT_TRIMMED | SECRET_TEXT_MAY_WAIT,
+                               PROXY_URL_MAX - 1, ret_url);
+    if (err != ERR_OK)
+        return err_set(err, "proxy_file %s", err_detail());
+    if (options->proxy != NULL || options->proxy_file != NULL)
+        err = proxy_parse(slice_from_text(ret_url), ret_proxy);
+    return err == ERR_OK ? ERR_OK : err_wrap(err, "the URL of " PROXY_TEXT);
 }
 
 /* ---- Errors -------------------------------------------------------------------------------- */

@@ -33,6 +33,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "client/common/net/proxy.h"
 #include "client/uplink/target/target_name.h"
 #include "storage/base/attrs.h"
 #include "storage/base/err.h"
@@ -82,6 +83,8 @@ struct target_options {
     const char *tls_key;    /* Like tls_ca and tls_cert, the path of a PEM file. */
     const char *token_file; /* Read again for each connection. */
     const char *user;       /* For HTTP basic authentication, with token_file as the password. */
+    const char *proxy;      /* The URL of an HTTP proxy (proxy.h); NULL for none. */
+    const char *proxy_file; /* Instead, a file with that URL. Read again for each connection. */
     /* A stored uplink has these in place of files: the SPIFFE ID of the center's site, its CA as
      * PEM text, and the token, which is NULL if its secret is missing. */
     const char *center, *center_ca, *token;
@@ -270,6 +273,11 @@ enum { TARGET_TOKEN_SIZE = 4096 };
  * ERR_IO, ERR_INVALID. */
 MUST_CHECK enum err target_read_token(const struct target_options *options,
                                       char ret_token[TARGET_TOKEN_SIZE]);
+
+/** Get the proxy's URL, which is "" if there is none, and parse it. The caller erases both results.
+ * Errors: ERR_IO, ERR_INVALID. */
+MUST_CHECK enum err target_read_proxy(const struct target_options *options,
+                                      char ret_url[PROXY_URL_MAX], struct proxy *ret_proxy);
 
 /** Report that the center has responded, or has received more of a request that it still lacks. */
 void target_note_progress(const struct target *target);

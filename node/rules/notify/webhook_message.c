@@ -4,6 +4,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 
+#include "client/common/net/proxy.h"
 #include "node/query/promql/promql_json.h"
 #include "node/query/promql/series/promql_labels.h"
 #include "node/rules/evaluate/rule_json.h"
@@ -49,25 +50,11 @@ enum err webhook_message_url(struct slice text, struct notifier_url *ret_url)
 
 enum err webhook_message_check_proxy(struct slice text)
 {
-    char origin[NOTIFIER_URL_MAX + 1];
-    size_t start = strlen("http://");
-    struct notifier_url url;
-    bool is_good = slice_starts_with(text, "http://");
+    struct proxy proxy;
+    enum err err = proxy_parse(text, &proxy);
 
-    text.size -= is_good && text.data[text.size - 1] == '/';
-    for (size_t i = start; is_good && i < text.size; i++) {
-        is_good = isgraph((unsigned char)text.data[i]) && strchr("/?#", text.data[i]) == NULL;
-        start = text.data[i] == '@' ? i + 1 : start;
-    }
-    if (is_good && start < text.size) {
-        (void)snprintf(origin, sizeof origin, "http://%.*s", (int)(text.size - start),
-                       text.data + start);
-        if (notifier_http_url(slice_from_text(origin), &url) == ERR_OK &&
-            url.authority.size > strlen(url.host) + (url.authority.data[0] == '[' ? 2 : 0))
-            return ERR_OK;
-    }
-    return err_set(ERR_INVALID, "proxy: expected http://[USER:PASSWORD@]HOST:PORT, in which a "
-                                "password is percent-encoded");
+    explicit_bzero(&proxy, sizeof proxy);
+    return err == ERR_OK ? ERR_OK : err_wrap(err, "proxy");
 }
 
 bool webhook_message_is_secret(const struct yaml_node *node)

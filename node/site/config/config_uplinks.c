@@ -35,10 +35,12 @@ static enum err add_secrets(const struct node *node, const struct documents *all
     if (is_named == NULL)
         return err_set(ERR_NO_MEMORY, "a list of the site's uplinks");
     for (uint32_t i = 0; i < count; i++) {
-        const struct document *secret = uplink_document_secret(all, &uplinks[i]);
+        const struct document *secrets[UPLINK_DOCUMENT_SECRETS];
 
-        if (secret != NULL)
-            is_named[secret - all->items] = true;
+        uplink_document_secrets(all, &uplinks[i], secrets);
+        for (size_t k = 0; k < UPLINK_DOCUMENT_SECRETS; k++)
+            if (secrets[k] != NULL)
+                is_named[secrets[k] - all->items] = true;
     }
     for (uint32_t i = 0; i < all->count && err == ERR_OK; i++)
         if (is_named[i])

@@ -35,7 +35,8 @@ struct http_post {
     /* Secrets that a server may echo, and that no message may show. The first one is the token. */
     char token[TARGET_TOKEN_SIZE];
     struct http_transfer_url url;
-    char *address; /* Owned: the URL that is requested. */
+    char proxy[PROXY_URL_MAX]; /* Empty if there is none. */
+    char *address;             /* Owned: the URL that is requested. */
     struct slice secrets[SECRETS_MAX];
     size_t secret_count;
 
@@ -214,21 +215,23 @@ static enum err start(struct http_post *post)
                    has_token ? "Authorization: Token " : "", has_token ? post->token : "");
     post->paused = false;
     charge(post, HEADERS_COST + strlen(options->to) + strlen(post->token));
-    return http_transfer_start(post->pool,
-                               &(struct http_transfer_request){.ops = &ops,
-                                                               .ctx = post,
-                                                               .url = post->address,
-                                                               .headers = slice_from_text(headers),
-                                                               .is_post = true,
-                                                               .body = bytes_text(&post->body),
-                                                               .user = options->user,
-                                                               .password = post->token,
-                                                               .obeys_proxy_variables = true,
-                                                               .tls_ca = options->tls_ca,
-                                                               .tls_cert = options->tls_cert,
-                                                               .tls_key = options->tls_key,
-                                                               .body_max = RESPONSE_MAX},
-                               &post->transfer);
+    return http_transfer_start(
+        post->pool,
+        &(struct http_transfer_request){.ops = &ops,
+                                        .ctx = post,
+                                        .url = post->address,
+                                        .headers = slice_from_text(headers),
+                                        .is_post = true,
+                                        .body = bytes_text(&post->body),
+                                        .user = options->user,
+                                        .password = post->token,
+                                        .proxy = post->proxy[0] != '\0' ? post->proxy : NULL,
+                                        .obeys_proxy_variables = true,
+                                        .tls_ca = options->tls_ca,
+                                        .tls_cert = options->tls_cert,
+                                        .tls_key = options->tls_key,
+                                        .body_max = RESPONSE_MAX},
+        &post->transfer);
 }
 
 static enum err wait_for_response(struct http_post *post)
@@ -246,8 +249,9 @@ static enum err wait_for_response(struct http_post *post)
             post->progress_ns = clk_now_ns();
             http_transfer_resume(post->transfer);
         } else if (!post->paused && clk_now_ns() - post->progress_ns >= timeout_ns) {
-            return err_set(ERR_TIMEOUT, "%s: no response within %" PRIu64 " ms", post->server,
-                           timeout_ns / MS_NS);
+            err = err_set(ERR_TIMEOUT, "%s: no response within %" PRIu64 " ms", post->server,
+                          timeout_ns / MS_NS);
+            return http_transfer_name_step(post->transfer, err);
         }
     }
 }
@@ -274,8 +278,12 @@ enum err http_post_send(struct http_post *post, struct slice text,
 enum err http_post_log_in(struct http_post *post)
 {
     char token[TARGET_TOKEN_SIZE];
-    enum err err = target_read_token(&post->target->options, token);
+    struct proxy proxy;
+    enum err err = target_read_proxy(&post->target->options, post->proxy, &proxy);
 
+    explicit_bzero(&proxy, sizeof proxy);
+    if (err == ERR_OK)
+        err = target_read_token(&post->target->options, token);
     if (err == ERR_OK) {
         memcpy(post->token, token, strlen(token) + 1);
         post->secrets[0] = slice_from_text(post->token);
@@ -408,5 +416,6 @@ void http_post_free(struct http_post *post)
     http_transfer_url_fini(&post->url);
     bytes_fini(&post->body);
     free(post->address);
+    explicit_bzero(post->proxy, sizeof post->proxy);
     free(post);
 }

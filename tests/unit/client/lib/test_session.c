@@ -3,9 +3,14 @@
  */
 #include <criterion/criterion.h>
 #include <netdb.h>
+#include <stdatomic.h>
+#include <stdio.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "client/lib/session.h"
+#include "client/millrace.h"
+#include "storage/base/clk.h"
 
 static enum err parse(const char *text, struct session_address *ret_address)
 {
@@ -47,6 +52,8 @@ Test(session, refuses_what_is_no_address)
 }
 
 static int asked_flags = -1;
+static atomic_bool is_silent;
+static atomic_uint first_delay_us;
 
 /* No name is known here. */
 int getaddrinfo(const char *name, const char *service, const struct addrinfo *req,
@@ -56,6 +63,9 @@ int getaddrinfo(const char *name, const char *service, const struct addrinfo *re
     (void)service;
     (void)pai;
     asked_flags = req->ai_flags;
+    (void)usleep(atomic_exchange(&first_delay_us, 0));
+    while (is_silent)
+        (void)usleep(1000);
     return EAI_NONAME;
 }
 
@@ -79,4 +89,63 @@ Test(session, asks_for_addresses_that_this_machine_can_use)
     cr_assert_eq(asked_flags, AI_ADDRCONFIG);
     session_free(session);
     cr_assert_eq(uv_loop_close(&loop), 0);
+}
+
+Test(session, a_lookup_outlasts_silent_dns_servers_and_is_named_when_it_is_late)
+{
+    static const struct session_events events = {.on_closed = on_closed};
+    const struct session_address address = {.host = "edge-1", .port = 7400};
+    const uint64_t start_ns = uv_hrtime(), second_ns = NS_PER_S;
+    struct session *session;
+    uv_loop_t loop;
+
+    is_silent = true;
+    cr_assert_eq(uv_loop_init(&loop), 0);
+    session = session_new(&loop, &address, NULL, &events);
+    session_open(session, start_ns);
+    session_tick(session, start_ns + 29 * second_ns);
+    cr_assert_eq(session_failures(session), 0);
+    cr_assert_gt(session_opening_ns(session), start_ns + 29 * second_ns);
+    session_tick(session, start_ns + 31 * second_ns);
+    cr_assert_eq(uv_run(&loop, UV_RUN_DEFAULT), 0);
+
+    session_open(session,
+                 start_ns + 3600 * second_ns); /* A retry extends no wait, and hides no reason. */
+    cr_assert_eq(session_opening_ns(session), 0);
+    session_time_out(session, "connect-timeout");
+    cr_assert_eq(uv_run(&loop, UV_RUN_DEFAULT), 0);
+    cr_assert_str_eq(session_why(session),
+                     "edge-1:7400: cannot resolve the hostname: no response from DNS within 30 s");
+    is_silent = false;
+    session_free(session);
+    cr_assert_eq(uv_loop_close(&loop), 0);
+}
+
+Test(session, a_lookup_does_not_count_against_connect_timeout)
+{
+    struct millrace *m;
+
+    first_delay_us = 1000 * 1000;
+    cr_assert_eq(millrace_connect("millrace://edge-1?connect-timeout=500ms", &m),
+                 MILLRACE_UNAVAILABLE);
+    cr_assert(strstr(millrace_last_error(NULL), gai_strerror(EAI_NONAME)), "%s",
+              millrace_last_error(NULL));
+}
+
+Test(session, a_failure_to_connect_names_the_step_and_its_limit)
+{
+    struct sockaddr_in address = {.sin_family = AF_INET, .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
+    int listener = socket(AF_INET, SOCK_STREAM, 0);
+    socklen_t size = sizeof address;
+    struct millrace *m;
+    char url[64];
+
+    cr_assert(bind(listener, (struct sockaddr *)&address, size) == 0 && listen(listener, 1) == 0 &&
+              getsockname(listener, (struct sockaddr *)&address, &size) == 0);
+    (void)snprintf(url, sizeof url, "millrace://127.0.0.1:%u?connect-timeout=1s",
+                   ntohs(address.sin_port));
+    cr_assert_eq(millrace_connect(url, &m), MILLRACE_UNAVAILABLE);
+    cr_assert(strstr(millrace_last_error(NULL), "no response to HELLO within connect-timeout"),
+              "%s", millrace_last_error(NULL));
+    cr_assert_eq(close(listener), 0);
 }

@@ -265,11 +265,11 @@ static void ignore_close(void *ctx, struct session *session)
     (void)ctx, (void)session;
 }
 
-Test(site_silence, a_round_trip_of_two_seconds_is_neither_a_timeout_nor_silence)
+Test(site_silence, a_round_trip_of_three_seconds_is_neither_a_timeout_nor_silence)
 {
     static const struct session_events events = {.on_ready = accept_node,
                                                  .on_closed = ignore_close};
-    const uint64_t trip_ns = 2100 * NS_PER_MS;
+    const uint64_t trip_ns = 3100 * (uint64_t)NS_PER_MS;
     struct session_address address;
     struct session *session;
     const char *node;
@@ -293,6 +293,8 @@ Test(site_silence, a_round_trip_of_two_seconds_is_neither_a_timeout_nor_silence)
     session_ping(session, clock_ns);
     cr_assert_eq(session_silence_ns(session, clock_ns + trip_ns), 0);
     cr_assert_gt(session_silence_ns(session, clock_ns + 2 * trip_ns + SESSION_PATIENCE_NS), 0);
+    session_tick(session, clock_ns + 2 * trip_ns);
+    cr_assert(session_is_ready(session), "%s", session_why(session));
     session_close(session, "the test has ended");
     cr_assert_eq(uv_run(&loop, UV_RUN_DEFAULT), 0);
     session_free(session);
