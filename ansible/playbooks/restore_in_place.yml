@@ -83,6 +83,8 @@
     - name: Wait
       ansible.builtin.import_role: {name: cluster}
       when: not millrace_is_joining
+    - name: Confirm
+      ansible.builtin.import_role: {name: backup, tasks_from: confirm, rolespec_validate: false}
     - name: Databases
       ansible.builtin.import_role: {name: databases}
     - name: Clients

@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "client/common/protocol/lease_wire.h"
 #include "client/gateway/gateway_lease.h"
 #include "client/gateway/gateway_share.h"
 #include "client/gateway/gateway_source.h"
@@ -377,7 +378,7 @@ static enum err start_thread(struct gateway_scraper *scraper, const struct local
     for (uint32_t i = 0; i < count; i++) {
         const struct scrape_job *job = scraper->set.jobs[i].config;
 
-        (void)snprintf(names[i], sizeof names[i], "scrape job %s", job->name);
+        (void)snprintf(names[i], sizeof names[i], LEASE_SCRAPE_PREFIX "%s", job->name);
         leases[i] = (struct gateway_lease){names[i], names[i], job->machine, job->database};
     }
     err = scraper->leases != NULL ? gateway_leases_change(scraper->leases, site, leases, count)

@@ -164,6 +164,16 @@ class Fleet:
     def command(self, site: str, *arguments: str, data: str = "") -> str:
         return run(BIN / "millrace", *arguments, env=self._login(site), input=data, timeout=TIMEOUT)
 
+    def confirm_restore(self, host: str) -> bool:
+        """Confirm a restored site by hand. False: it did not wait for that."""
+        socket = "/run/millrace/admin.sock"
+        status = json.loads(self.lab.ssh(host, f"sudo millrace node status --json --socket {socket} || true"))
+        ids = [problem["id"] for problem in status["problems"] if problem["subject"] == "restored site"
+               and not problem["acknowledged"]]
+        for each in ids:
+            self.lab.ssh(host, f"sudo millrace acknowledge {each} --node {socket}")
+        return bool(ids)
+
     def nodes(self, site: str) -> list[dict[str, Any]]:
         return list(json.loads(self.command(site, "status", "--json"))["nodes"])
 

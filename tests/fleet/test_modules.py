@@ -284,3 +284,18 @@ def test_a_device_of_another_program_is_recognized(device, tmp_path):
     with mounted(home, device):
         (home / "photos").rename(home / "shard-0")
     assert device_info.inspect(device) == unused
+
+
+def test_a_restore_is_confirmed_only_in_place_of_its_original(tmp_path):
+    socket, old, new = str(tmp_path / "socket"), tmp_path / "old", tmp_path / "new"
+    assert restore.identify(socket) == ""
+    with node(settings_of(old, "old"), tmp_path) as cli:
+        original = wait_until(lambda: restore.identify(socket), "the site has no ID")
+        cli("backup", old, tmp_path / "backup")
+    run(BIN / "millrace", "restore", "--id", "1", "--cluster", "new", tmp_path / "backup", new)
+    with node(settings_of(new), tmp_path):
+        assert restore.identify(socket) == ""
+        for others in [], ["", "0123456789abcdef"]:
+            assert "sudo millrace acknowledge" in restore.confirm(others, socket)[0]
+        assert restore.confirm(["", original], socket) == []
+        assert restore.identify(socket) == original

@@ -48,6 +48,7 @@ def test_a_scheduled_backup_is_split_by_the_hosts_that_can_read_it(fleet):
     run("cp", "-a", fleet.file("s24n1", path), shared)
     output = restore(fleet, "scheduled", "-vvv", millrace_restore_split=8)
     assert "is restored onto s24n1, s24n2." in output and fleet.leaks(output) == []
+    assert not fleet.confirm_restore("s24n1")
     assert not (fleet.inventory / ".backups").exists()
     expect_whole(fleet, 8)
 
@@ -68,6 +69,7 @@ def test_parts_on_the_hosts_are_restored_although_the_run_is_interrupted(fleet):
     obstacle.unlink()
     fleet.lab.ssh("s24n3", "sudo systemctl daemon-reload && sudo systemctl reset-failed")
     assert "is restored onto s24n1, s24n2, s24n3." in restore(fleet, "hosts:/srv/monday")
+    assert fleet.confirm_restore("s24n1")  # This run has not seen the original site.
     assert not (fleet.inventory / ".backups").exists()
     expect_whole(fleet, 8)
     assert changes(fleet.play("site")) == 0

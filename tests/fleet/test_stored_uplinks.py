@@ -7,6 +7,7 @@ import subprocess
 import pytest
 
 from harness import BIN, must
+from harness.problems import confirm_restore
 from harness.programs import millrace, spawn
 from harness.stored_uplink import Managed, ManagedCenter, clusters, refusal, site_with_center
 from harness.uplink import Center, End
@@ -192,6 +193,8 @@ def test_a_restored_uplink_needs_a_new_invitation_and_keeps_its_tables(site):
         site.wait_equal()
         site.wait_sent()
     restore(site, "plant-7b")
+    assert "no admin has confirmed" in refusal(site.join(site.invitation("--replace")))
+    confirm_restore(site.node)
     shown = site.run("uplink", "status")
     assert shown.returncode == 1 and "invite --replace" in shown.stdout
     assert "dropping the token of uplinks/hq" in site.node.log.read_text()

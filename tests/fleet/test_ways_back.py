@@ -191,6 +191,7 @@ def test_a_site_is_restored_although_its_key_is_lost(fleet):
     fleet.lab.wait("s20n1")
     assert "site.key is missing" in fleet.play("restore", CENTER, fails=True, millrace_restore_from=str(archive))
     fleet.play("restore", CENTER, millrace_restore_from=str(archive), millrace_restore_without_key=True)
+    assert fleet.confirm_restore("s20n1")
     assert serves_its_row(fleet, "s20") and fleet.ca("s20").read_text() != former_ca
 
 

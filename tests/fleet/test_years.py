@@ -194,6 +194,7 @@ class TestFleet:
         output = fleet.play("site", only(SMALL), fails=True)
         assert "so it was founded before" in output and changes(output) == 0
         fleet.play("restore", only(SMALL), millrace_restore_from=str(archive), millrace_restore_split=8)
+        assert fleet.confirm_restore("s13n1")
         assert "shards: 8" in fleet.file("s13n1", "/etc/millrace/member.yaml").read_text()
         with ledger.load(SMALL):
             assert "stolen" not in clients(fleet, "s13n1")
@@ -272,6 +273,7 @@ class TestUpgradedSites:
             obstacle.unlink()
             fleet.lab.ssh("s14n1", "sudo systemctl daemon-reload")
             fleet.play("convert", only(DEPLOYED))
+        assert fleet.confirm_restore("s14n1")  # The second run has not seen the original site.
         assert fleet.token(DEPLOYED) == token
         assert [node["tls"]["managed"] for node in fleet.nodes(DEPLOYED)] == [True] * 3
         assert all(fleet.file(host, "/var/lib/millrace/former-1/log").is_dir() for host in fleet.hosts_of(DEPLOYED))

@@ -73,6 +73,7 @@ def seeds(golden):
     yield "uplink_spans", "journal", b"\1\0\0" + (golden / "uplink_state_v2.bin").read_bytes().replace(
         bytes(16) + b"\4pump\x29" + struct.pack("<q", -9), bytes(8))
     yield "problems", "ledger", (golden / "problems_v1.json").read_bytes()
+    yield "mqtt_client_ids", "document", (golden / "client_ids_v1.bin").read_bytes()
     yield "mqtt_subscriptions", "record", (golden / "broker_v1.json").read_bytes()
     for name in ("fleet_v1", "contacts_v1"):
         yield "fleet", name, (golden / f"{name}.bin").read_bytes()

@@ -20,6 +20,7 @@ from .influxql import Case, send
 from .ledger import DAY, Key, RollupLedger, UplinkLedger, Values, Violation
 from .link import Link
 from .modbus import Gateway
+from .problems import confirm_restore
 from .programs import millrace, must, wait_success
 from .rollups import do, statuses, values, wait_complete
 from .uplink import End
@@ -476,6 +477,7 @@ class Model:
             return plant.take_backup()
         plant.kill_gateway()
         plant.restore()
+        confirm_restore(plant.cluster.nodes[0])
         plant.uplink.forget_history()
         plant.connect()
 

@@ -51,14 +51,16 @@ class Broker:
 
 
 class Mosquitto(Broker):
-    """`secure` is the configuration of a second listener, on `secure_port`. A restart loses all sessions."""
+    """`secure` is the configuration of a second listener, on `secure_port`. A restart loses all sessions. With
+    `is_stock`, only its user and its port differ from the defaults."""
 
-    def __init__(self, directory, secure=""):
+    def __init__(self, directory, secure="", is_stock=False):
         super().__init__(directory, PROGRAM, "mosquitto.conf")
         self.secure_port = self.port + 1
+        tuning = "" if is_stock else "per_listener_settings true\nmax_queued_messages 1000000\nset_tcp_nodelay true\n"
         (self.dir / "mosquitto.conf").write_text(
-            f"user {getpass.getuser()}\nper_listener_settings true\nmax_queued_messages 1000000\n"
-            f"set_tcp_nodelay true\n" + (f"listener {self.secure_port} 127.0.0.1\n{secure}\n" if secure else "")
+            f"user {getpass.getuser()}\n{tuning}"
+            + (f"listener {self.secure_port} 127.0.0.1\n{secure}\n" if secure else "")
             + f"listener {self.port} 127.0.0.1\nallow_anonymous true\n")
 
 

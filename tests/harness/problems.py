@@ -2,6 +2,7 @@
 import json
 import socket
 
+from .programs import must
 from .waiting import COMMAND_PAUSE, wait_until
 
 
@@ -18,6 +19,11 @@ def wait_problem(node, kind, text=""):
                      text in ": ".join(filter(None, (each["subject"], each["part"], each["cause"])))), None)
 
     return wait_until(find, lambda: f"no {kind} with {text!r} in {listed(node)}", pause_max=COMMAND_PAUSE)
+
+
+def confirm_restore(node):
+    """Confirm that a restored site replaces the original."""
+    must(node.run("acknowledge", wait_problem(node, "recovery", "restored site: it contacts no")["id"]))
 
 
 def wait_healthy(node):

@@ -40,10 +40,11 @@ options:
       work of both. C(erase) removes the old data, and C(install) moves the new data into its place. C(discard)
       removes the old data of a node that gets no new data. A managed site has C(prepare) without the trial node,
       C(set_aside) and C(place) instead of C(erase) and C(install), and C(finish) after C(millrace init) or
-      C(millrace join).
+      C(millrace join). Before the old site is stopped, C(identify) returns its ID if it is an original that serves.
+      Once the new site runs, C(confirm) confirms the restore if the site has the ID in C(original).
     type: str
     required: true
-    choices: [begin, prepare, cancel, erase, install, discard, set_aside, place, finish]
+    choices: [begin, prepare, cancel, erase, install, discard, set_aside, place, finish, identify, confirm]
   managed:
     description: Whether the restored site is a managed one.
     type: bool
@@ -61,6 +62,11 @@ options:
       For C(begin) and C(prepare) of a managed site, a backup or a folder of parts on the host, in place of archives.
     type: str
     default: ""
+  original:
+    description: For C(confirm), the results of C(identify) on the hosts of the old site.
+    type: list
+    elements: str
+    default: []
   backup_dir:
     description: The folder in which the new data is prepared.
     type: path
@@ -109,6 +115,10 @@ cluster:
   description: The cluster.id of a restored managed site, from C(place).
   returned: success
   type: str
+original:
+  description: From C(identify), the ID of the site. It is empty if the node does not serve, or is an unconfirmed copy.
+  returned: success
+  type: str
 """
 
 DATA = pathlib.Path("/var/lib/millrace")
@@ -119,6 +129,8 @@ DEFAULT_SHARDS = 4
 MIB = 1 << 20
 START_SECONDS_MAX = 1800
 STOP_SECONDS_MAX = 300
+SOCKET = "/run/millrace/admin.sock"
+LISTED_SECONDS_MAX = 10
 
 
 class Refusal(Exception):
@@ -463,11 +475,44 @@ class ManagedRestore(Restore):
         self.cancel()
 
 
+def node_status(socket: str) -> dict[str, Any]:
+    """Empty if no node responds."""
+    done = subprocess.run(["millrace", "node", "status", "--json", "--socket", socket], capture_output=True, text=True,
+                          check=False) if os.path.exists(socket) else None
+    return dict(json.loads(done.stdout)) if done and done.stdout else {}
+
+
+def unconfirmed(status: dict[str, Any]) -> list[str]:
+    return [problem["id"] for problem in status.get("problems", [])
+            if problem["subject"] == "restored site" and not problem["acknowledged"]]
+
+
+def identify(socket: str = SOCKET) -> str:
+    """A site keeps its ID in a restore. A node that is not ready may not know yet that its site is a copy."""
+    status = node_status(socket)
+    return str((status.get("site") or {}).get("site_id", "")) if status.get("ready") and not unconfirmed(status) else ""
+
+
+def confirm(original: list[str], socket: str = SOCKET) -> list[str]:
+    """Returns the warnings. A node looks for problems once a second, and the one of a repeated run may be gone."""
+    deadline = time.monotonic() + LISTED_SECONDS_MAX
+    while not unconfirmed(status := node_status(socket)) and time.monotonic() < deadline:
+        time.sleep(0.2)
+    for problem in unconfirmed(status):
+        if (status.get("site") or {}).get("site_id") not in filter(None, original):
+            return ["The restored site contacts no broker, webhook, Alertmanager, center or device, since this run has "
+                    "not stopped the original. If it replaces that site, and is no rehearsal, run "
+                    f"'sudo millrace acknowledge {problem}' on one of its hosts."]
+        run("millrace", "acknowledge", problem, "--node", socket)
+    return []
+
+
 def main() -> None:
     module = AnsibleModule(
         {"step": {"type": "str", "required": True,
                   "choices": ["begin", "prepare", "cancel", "erase", "install", "discard", "set_aside", "place",
-                              "finish"]},
+                              "finish", "identify", "confirm"]},
+         "original": {"type": "list", "elements": "str", "default": []},
          "managed": {"type": "bool", "default": False}, "prepared": {"type": "bool", "default": False},
          "site_key": {"type": "str", "default": "", "no_log": True}, "source": {"type": "str", "default": ""},
          "parts": {"type": "int", "default": 1}, "node_ids": {"type": "list", "elements": "int"},
@@ -505,6 +550,10 @@ def main() -> None:
                 cluster = managed.place("millrace")
             case "finish":
                 managed.finish()
+            case "identify":
+                module.exit_json(changed=False, original=identify())
+            case "confirm":
+                managed.warnings += confirm(given["original"])
     except (Refusal, OSError) as error:
         module.fail_json(msg=str(error))
     for warning in managed.warnings if restore is managed else managed.warnings + restore.warnings:

@@ -10,7 +10,6 @@
 #include "client/cli/common/cli.h"
 #include "client/cli/offline/cli_damage.h"
 #include "client/cli/offline/cli_fsck.h"
-#include "client/common/protocol/config_wire.h"
 #include "client/common/protocol/level.h"
 #include "replication/log/log.h"
 #include "replication/log/log_format.h"
@@ -30,21 +29,6 @@ enum err cli_part_load_meta(const struct disk *disk, const char *dir, struct met
     return ERR_OK;
 }
 
-static bool mentions(const struct buf *text, const char *word)
-{
-    return memmem(text->bytes, text->size, word, strlen(word)) != NULL;
-}
-
-static bool stores_servers(const struct documents *documents)
-{
-    const struct document *settings = documents_find(documents, slice_from_text(DOCUMENT_SETTINGS));
-    uint32_t webhooks;
-
-    (void)documents_with_prefix(documents, CONFIG_WEBHOOKS, &webhooks);
-    return webhooks > 0 || (settings != NULL && (mentions(settings->body, "brokers") ||
-                                                 mentions(settings->body, "alertmanager")));
-}
-
 static enum err load_map(const struct disk *disk, struct cli_part *part)
 {
     struct meta_state state;
@@ -53,7 +37,6 @@ static enum err load_map(const struct disk *disk, struct cli_part *part)
     if (err != ERR_OK)
         return err;
     part->map = state.site;
-    part->stores_servers = stores_servers(&state.documents);
     meta_state_fini(&state);
     return ERR_OK;
 }

@@ -21,7 +21,6 @@ struct cli_part {
     uint64_t cluster;     /* key_hash() of the site's cluster.id. */
     struct site_map map;  /* The map in meta.mrc. Its version is 0 if there is none. */
     uint32_t group_count; /* From the map, or else from the shards' directories. */
-    bool stores_servers;  /* Its stored settings mention brokers or Alertmanagers. */
     /* After cli_part_scan(), the last entry of each group. Its index is 0 if the part lacks the
      * group. */
     struct site_log_end ends[SITE_GROUPS_MAX];

@@ -29,6 +29,7 @@
 #include "client/cli/offline/cli_revocations.h"
 #include "client/cli/offline/cli_split.h"
 #include "client/cli/offline/cli_target.h"
+#include "client/common/protocol/restore_record.h"
 #include "replication/restart/restart_report.h"
 #include "storage/base/rand.h"
 #include "storage/base/types.h"
@@ -45,6 +46,9 @@ static const char usage[] =
     "needs a backup with every shard, and keeps the old node IDs. The second form restores onto "
     "any\n"
     "nodes: each shard goes to one of them, and the site then copies it to the others.\n"
+    "\n"
+    "The restored site contacts no broker, webhook, Alertmanager, center or device until an admin\n"
+    "confirms with millrace acknowledge that it replaces the original. A rehearsal omits that.\n"
     "\n"
     "A managed site needs --nodes. After the restores, run millrace init on the node with the\n"
     "metadata, and millrace join on the others, which keep their restored shards.\n"
@@ -316,6 +320,11 @@ static void explain_next_step(const struct restore *restore)
 {
     uint64_t first = site_recovery_keeper(&restore->recovery, 0);
 
+    if (restore->copy.from[0] != NULL)
+        cli_error("restore", 0,
+                  "the site will contact no broker, webhook, Alertmanager, center or device until "
+                  "you acknowledge the problem \"" RESTORE_RECORD_SUBJECT "\" of millrace status; "
+                  "do that only if it replaces the original");
     if (restore->nodes.count < 2 || !site_map_has_keys(&best_part(restore, 0)->map))
         return;
     if (restore->node == first)
@@ -326,22 +335,6 @@ static void explain_next_step(const struct restore *restore)
                   "next, run millrace join here, with the token that millrace init prints on node "
                   "%" PRIu64,
                   first);
-}
-
-/* A copy that has the original's client_id would take its messages from the broker. */
-static void warn_of_servers(const struct restore *restore)
-{
-    bool stores_servers = false;
-
-    for (uint32_t i = 0; i < restore->part_count; i++)
-        stores_servers |= restore->parts[i].stores_servers;
-    if (stores_servers)
-        cli_error("restore", 0,
-                  "warning: the new site will connect to the brokers and Alertmanagers in the "
-                  "stored settings, and to the stored webhooks. If the old site keeps running, "
-                  "first start the nodes with "
-                  "--skip-documents, run millrace config unset mqtt.brokers alertmanager, and drop "
-                  "the webhooks");
 }
 
 /* Without a map, the backup does not say how many nodes the site had. */
@@ -382,15 +375,20 @@ static enum err restore_site(struct restore *restore)
         err = cli_target_begin(restore->to, &target);
     if (err != ERR_OK)
         return err;
-    warn_of_servers(restore);
     err = restore->split != 0
               ? cli_split_run(&restore->copy, (uint32_t)restore->split, like, target.partial)
               : cli_copy_run(&restore->copy, like, target.partial);
     if (err == ERR_OK)
         err = cli_revocations_apply(&restore->revocations, target.partial);
     /* Only now, since the search for revocations compares the ends of logs. */
-    if (err == ERR_OK && restore->split != 0 && restore->copy.from[0] != NULL)
-        err = cli_former_add(&restore->copy, target.partial, restore->parts[0].cluster);
+    if (err == ERR_OK && restore->copy.from[0] != NULL)
+        err = cli_former_add(
+            &(struct cli_former){.backup = restore->revocations.backup,
+                                 .copy = &restore->copy,
+                                 .name = restore->cluster,
+                                 .splits = restore->split != 0,
+                                 .is_replicated = restore->revocations.is_replicated},
+            target.partial);
     if (err == ERR_OK && shares)
         err = leave_command(restore, target.partial);
     return cli_target_end(&target, err, false);

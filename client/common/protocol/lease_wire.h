@@ -63,6 +63,8 @@ struct lease_response {
 /** The lease of an uplink is named "uplink NAME of DATABASE", cut short at LEASE_NAME_MAX. */
 #define LEASE_UPLINK_PREFIX "uplink "
 #define LEASE_UPLINK_JOINT  " of "
+/** That of a scrape job is named "scrape job NAME". */
+#define LEASE_SCRAPE_PREFIX "scrape job "
 
 void lease_wire_put_request(const struct lease_request *request, struct bytes *out);
 /** The names borrow `data`. ERR_INVALID, after which `ret_request` is undefined. */

@@ -1,10 +1,15 @@
 /*
- * restore_record.h - the document site/restored, which `millrace restore` adds to a backup's state.
+ * restore_record.h - the documents that `millrace restore` adds to a backup's state.
  *
- * Whatever was revoked after the newest state that the restore had is valid again. The site cannot
- * know what that is, so it lists a problem for a week.
+ * site/restored     Whatever was revoked after the newest state that the restore had is valid
+ *                   again. The site cannot know what that is, so it lists a problem for a week. The
+ *                   document has the record's members, each as a u64. Later releases may add more.
+ * site/unconfirmed  The original site may still run. While this empty document exists, the site
+ *                   contacts no broker, webhook or Alertmanager, and grants no lease for an uplink
+ *                   or a device. It lists a problem, whose acknowledgment drops the document.
+ * site/client-ids   The site's first name as a string, which brokers know it by. The meta leader
+ *                   maintains it (node/write/mqtt/mqtt_client_ids.h), but older backups lack it.
  *
- * BYTES    The three members, each as a u64. Later releases may append more.
  * Thread   Any.
  */
 #ifndef CLIENT_COMMON_PROTOCOL_RESTORE_RECORD_H
@@ -12,7 +17,20 @@
 
 #include "client/common/protocol/documents.h"
 
-#define RESTORE_RECORD_DOCUMENT DOCUMENT_SITE "restored"
+#define RESTORE_RECORD_DOCUMENT    DOCUMENT_SITE "restored"
+#define RESTORE_RECORD_UNCONFIRMED DOCUMENT_SITE "unconfirmed"
+#define RESTORE_RECORD_CLIENT_IDS  DOCUMENT_SITE "client-ids"
+
+/** The subject of the problem about site/unconfirmed. */
+#define RESTORE_RECORD_SUBJECT "restored site"
+#define RESTORE_RECORD_REFUSAL                                                              \
+    "the site was restored, and no admin has confirmed that it replaces the original; see " \
+    "millrace status"
+
+static inline bool restore_record_is_unconfirmed(const struct documents *documents)
+{
+    return documents_find(documents, slice_from_text(RESTORE_RECORD_UNCONFIRMED)) != NULL;
+}
 
 /** Unix times, by the clocks of the machines that have written the files. */
 struct restore_record {

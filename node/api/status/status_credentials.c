@@ -1,6 +1,9 @@
 /*
- * The problems that may have given access back: a restore, and a disk that is in another machine.
+ * The problems of a site that may be a copy: a restore, and a disk that is in another machine.
  */
+#include <inttypes.h>
+#include <stdio.h>
+
 #include "client/common/protocol/restore_record.h"
 #include "node/api/status/status_internal.h"
 #include "node/cluster/meta/meta.h"
@@ -29,6 +32,53 @@ static void add_restore(const struct document *document, int64_t now_s, json_t *
                       quote_time_s((int64_t)record.known_s).text);
 }
 
+/* Without the site's first name, a broker that has no client_id would begin a new session. */
+static const char *find_unknown_id(const struct worker *worker, const struct documents *documents)
+{
+    const struct options_mqtt *options = &worker_options(worker)->mqtt;
+
+    if (documents_find(documents, slice_from_text(RESTORE_RECORD_CLIENT_IDS)) != NULL)
+        return NULL;
+    for (uint32_t at = 0; at < options->broker_count; at++) {
+        if (options->brokers[at].client_id[0] == '\0')
+            return options->brokers[at].name;
+    }
+    return NULL;
+}
+
+/* The version is in the ID, so an acknowledgment that came with the backup does not cover it. */
+static void add_unconfirmed(const struct worker *worker, const struct documents *documents,
+                            json_t *list)
+{
+    const struct document *document =
+        documents_find(documents, slice_from_text(RESTORE_RECORD_UNCONFIRMED));
+    const char *broker;
+    char key[24], first[300] = "";
+    json_t *problem;
+
+    if (document == NULL)
+        return;
+    (void)snprintf(key, sizeof key, "%" PRIu64, document->version);
+    problem = problem_add(list,
+                          (struct problem){.kind = PROBLEM_RECOVERY,
+                                           .subject = RESTORE_RECORD_SUBJECT,
+                                           .key = key,
+                                           .remedy = "", /* It needs the ID. */
+                                           .is_critical = true},
+                          "it contacts no broker, webhook, Alertmanager, center or device, since "
+                          "the original site may still run");
+    broker = find_unknown_id(worker, documents);
+    if (broker != NULL)
+        (void)snprintf(first, sizeof first,
+                       "set the client_id of broker %s to millrace-OLD_SITE-%s, which the backup "
+                       "lacks, and then ",
+                       broker, broker);
+    (void)json_object_set_new(problem, "remedy",
+                              json_sprintf("if this site replaces the original, %srun millrace "
+                                           "acknowledge %s; in a rehearsal, never do that",
+                                           first, problem_string(problem, "id")));
+}
+
 /* Peers stop a copy that they meet, so only a site of one node can be doubled unnoticed. */
 static void add_move(const struct node *node, json_t *list)
 {
@@ -43,11 +93,14 @@ static void add_move(const struct node *node, json_t *list)
                       "its disk was set up on another machine, and may be a copy");
 }
 
-void status_credentials_add(struct node *node, int64_t now_s, json_t *list)
+void status_credentials_add(const struct worker *worker, int64_t now_s, json_t *list)
 {
-    const struct document *restored = documents_find(&meta_state(node->meta)->documents,
-                                                     slice_from_text(RESTORE_RECORD_DOCUMENT));
+    struct node *node = worker->node;
+    const struct documents *documents = &meta_state(node->meta)->documents;
+    const struct document *restored =
+        documents_find(documents, slice_from_text(RESTORE_RECORD_DOCUMENT));
 
+    add_unconfirmed(worker, documents, list);
     if (restored != NULL && replica_leads(replica_of(node, META_GROUP)))
         add_restore(restored, now_s, list);
     if (authority_has_moved(node))

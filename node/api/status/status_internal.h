@@ -67,7 +67,7 @@ void status_rules_add_files(struct problem_origin *origin);
 /* ---- Problems -------------------------------------------------------------------------------- */
 
 /** On worker 0: add the findings on a restore and on a moved disk. `now_s` is the Unix time. */
-void status_credentials_add(struct node *node, int64_t now_s, json_t *list);
+void status_credentials_add(const struct worker *worker, int64_t now_s, json_t *list);
 /** On worker 0, every second: add a finding if this node's metadata differs from the others'. */
 void status_digest_add(const struct node *node, json_t *list);
 

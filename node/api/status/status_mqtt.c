@@ -6,11 +6,11 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
+#include "client/common/formats/mqtt_packet.h"
 #include "client/common/payload/payload_history.h"
 #include "client/common/payload/payload_type.h"
 #include "node/api/status/status_internal.h"
 #include "node/write/mqtt/mqtt_edge.h"
-#include "node/write/mqtt/mqtt_login.h"
 #include "node/write/mqtt/mqtt_port.h"
 #include "node/write/mqtt/mqtt_rules.h"
 #include "node/write/mqtt/mqtt_stall.h"
@@ -47,7 +47,6 @@ static const struct figure count_figures[] = {
 
 struct broker {
     const char *name, *url, *state, *version;
-    char client_id[OPTIONS_PATH_MAX];
     uint64_t since_s, problem_age_s;
     struct mqtt_subscriber_status status;
 };
@@ -56,7 +55,7 @@ struct broker {
 static const struct figure broker_figures[] = {
     {BROKER(name), "name", .label = "broker"},
     {BROKER(url), "url"},
-    {BROKER(client_id), "client_id"},
+    {BROKER(status.client_id), "client_id"},
     {BROKER(state), "state"},
     {BROKER(status.is_subscribed), NULL, "millrace_mqtt_broker_up",
      "1 if this node is subscribed to all topics of the broker; only the meta leader is"},
@@ -86,7 +85,6 @@ static struct figure_list read_brokers(const struct options *options,
     for (uint32_t at = 0; at < options->mqtt.broker_count; at++) {
         const struct options_broker *setting = &options->mqtt.brokers[at];
         struct mqtt_subscriber_status status = mqtt_subscriber_status(at);
-        char id[OPTIONS_PATH_MAX];
 
         ret_brokers[at] = (struct broker){.name = setting->name,
                                           .url = setting->url,
@@ -100,8 +98,6 @@ static struct figure_list read_brokers(const struct options *options,
                                           .since_s = seconds_since(status.since_ms),
                                           .problem_age_s = seconds_since(status.problem_ms),
                                           .status = status};
-        mqtt_login_client_id(options, setting, id);
-        mqtt_stats_printable(slice_from_text(id), ret_brokers[at].client_id, sizeof id);
     }
     return FIGURE_LIST(ret_brokers, options->mqtt.broker_count);
 }

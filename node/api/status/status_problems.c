@@ -251,7 +251,7 @@ static json_t *find_of_flows(struct worker *worker, const struct status_facts *f
         status_hold_add(&hold, site.list, worker_now_ms());
     }
     status_digest_add(worker->node, site.list);
-    status_credentials_add(worker->node, site.now_s, site.list);
+    status_credentials_add(worker, site.now_s, site.list);
     (void)report_table_each(REPORT_FUTURE_ROWS, worker_now_ms(), add_future_rows, site.list);
     (void)report_table_each(REPORT_FOLLOWER, worker_now_ms(), add_late_follower, site.list);
     add_lost_reports(&own);
@@ -349,6 +349,26 @@ static json_t *find_own(const struct status_facts *facts, json_t *next_starts)
     return list;
 }
 
+/* An unconfirmed site withholds the leases of these flows, so their remedies would mislead. */
+static void remove_withheld(json_t *list, size_t first)
+{
+    static const enum flow_kind kinds[] = {FLOW_BUS, FLOW_OPCUA, FLOW_UPLINK};
+    bool is_unconfirmed = false;
+
+    for (size_t at = 0; at < json_array_size(list); at++)
+        is_unconfirmed |= config_problems_is_unconfirmed(json_array_get(list, at));
+    for (size_t at = json_array_size(list); is_unconfirmed && at-- > first;) {
+        const json_t *finding = json_array_get(list, at);
+        bool is_withheld = false;
+
+        for (size_t i = 0; i < sizeof kinds / sizeof *kinds; i++)
+            is_withheld |=
+                text_starts_with(problem_string(finding, "subject"), flow_kind_name(kinds[i]));
+        if (is_withheld && problem_is(finding, PROBLEM_FLOW_STOPPED))
+            (void)json_array_remove(list, at);
+    }
+}
+
 static void add_others(json_t *list, const struct status_facts *facts, json_t *next_starts)
 {
     json_t *held = load(KEPT_HOLD);
@@ -359,9 +379,11 @@ static void add_others(json_t *list, const struct status_facts *facts, json_t *n
         if (problem_health_is_symptom(facts->survey, json_array_get(list, at)))
             (void)json_array_remove(list, at);
     }
+    remove_withheld(list, 0);
     bound(list, SITE_FINDINGS_MAX, 0);
     first = json_array_size(list);
     problem_status_add_site(list, facts);
+    remove_withheld(list, first);
     date(list, first, time_of(facts), next_starts);
     status_hold_bridge(held, term_of(facts), list, worker_now_ms());
     json_decref(held);

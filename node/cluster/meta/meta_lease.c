@@ -2,6 +2,7 @@
  * Leases (client/common/protocol/lease_table.h). The leader keeps them in memory, and logs and
  * saves nothing.
  */
+#include "client/common/protocol/restore_record.h"
 #include "node/cluster/meta/meta_internal.h"
 #include "storage/base/metric.h"
 
@@ -48,6 +49,20 @@ static void decide(struct meta *meta, const struct lease_request *message, struc
     lease_wire_put_response(&response, out);
 }
 
+/* An uplink would displace the original site at its center, and many devices serve only one client.
+ * A scrape disturbs nobody. An error, unlike a verdict, looks like an outage, so a gateway that has
+ * polled for the original site keeps its leases (lease_holder.h), and loses no samples. */
+static enum err check_confirmed(const struct meta *meta, const struct lease_request *message)
+{
+    if (!restore_record_is_unconfirmed(&meta->state.documents))
+        return ERR_OK;
+    for (uint32_t i = 0; i < message->count; i++) {
+        if (!slice_starts_with(message->items[i].name, LEASE_SCRAPE_PREFIX))
+            return err_set(ERR_UNAVAILABLE, RESTORE_RECORD_REFUSAL);
+    }
+    return ERR_OK;
+}
+
 void meta_lease(struct meta *meta, struct order_request *request)
 {
     struct lease_request message;
@@ -57,6 +72,8 @@ void meta_lease(struct meta *meta, struct order_request *request)
         router_answer(meta->replica->worker, &request->route);
         return;
     }
+    if (err == ERR_OK)
+        err = check_confirmed(meta, &message);
     if (err == ERR_OK) {
         /* Decide first, and confirm leadership afterward. By the time of the confirmation, another
          * leader may be renewing leases that appear expired here. */

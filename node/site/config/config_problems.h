@@ -25,8 +25,11 @@ void config_problems_follow(const struct node *node);
  * is due. `now_s` is as in config_ledger.h. */
 void config_problems_update(struct node *node, json_t *findings, int64_t now_s);
 
-/** Serve CONFIG_ACKNOWLEDGE. The errors of config_ledger_acknowledge() and
- * meta_service_commit(). */
+/** Whether a problem is that of an unconfirmed site (restore_record.h). Any thread. */
+bool config_problems_is_unconfirmed(const json_t *problem);
+
+/** Serve CONFIG_ACKNOWLEDGE. For that problem, this also confirms the site. The errors of
+ * config_ledger_acknowledge() and meta_service_commit(). */
 MUST_CHECK enum err config_problems_acknowledge(struct node *node,
                                                 const struct config_request *config,
                                                 struct order_request *request);

@@ -1,6 +1,5 @@
 #include "node/write/mqtt/mqtt_login.h"
 
-#include <stdio.h>
 #include <string.h>
 
 #include "node/settings/secret_file.h"
@@ -9,16 +8,6 @@
 struct password {
     char text[MQTT_LOGIN_PASSWORD_MAX + 1];
 };
-
-void mqtt_login_client_id(const struct options *options, const struct options_broker *broker,
-                          char ret_id[OPTIONS_PATH_MAX])
-{
-    if (broker->client_id[0] != '\0')
-        (void)snprintf(ret_id, OPTIONS_PATH_MAX, "%s", broker->client_id);
-    else
-        (void)snprintf(ret_id, OPTIONS_PATH_MAX, "millrace-%s-%s", options->cluster.id,
-                       broker->name);
-}
 
 static enum err read_password(const char *path, struct password *password)
 {
@@ -74,16 +63,14 @@ enum err mqtt_login_check(const struct options *options)
 }
 
 /* There is no Maximum Packet Size: the broker would drop larger messages, and nobody would know. */
-enum err mqtt_login_put_connect(const struct options *options, const struct options_broker *broker,
-                                enum mqtt_version version, struct bytes *out)
+enum err mqtt_login_put_connect(const struct options_broker *broker, enum mqtt_version version,
+                                struct bytes *out)
 {
     struct mqtt_connect connect = {.version = version, .keep_alive_s = MQTT_LOGIN_KEEP_ALIVE_S};
     struct password password = {0};
-    char id[OPTIONS_PATH_MAX];
     enum err err = ERR_OK;
 
-    mqtt_login_client_id(options, broker, id);
-    connect.client_id = slice_from_text(id);
+    connect.client_id = slice_from_text(broker->client_id);
     if (broker->user[0] != '\0')
         connect.user = slice_from_text(broker->user);
     if (broker->password_file[0] != '\0') {

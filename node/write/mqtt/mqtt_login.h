@@ -19,10 +19,6 @@ enum {
     MQTT_LOGIN_RECEIVE_MAXIMUM = 1024,
 };
 
-/** The client identifier, which is the same on all nodes of a site. */
-void mqtt_login_client_id(const struct options *options, const struct options_broker *broker,
-                          char ret_id[OPTIONS_PATH_MAX]);
-
 /** Check a broker's files. The caller closes *ret_tls, which is empty for mqtt://. ERR_IO and
  * ERR_INVALID name the broker and the file. */
 MUST_CHECK enum err mqtt_login_open(const struct options_broker *broker,
@@ -30,9 +26,9 @@ MUST_CHECK enum err mqtt_login_open(const struct options_broker *broker,
 /** The same for all brokers, without keeping anything. */
 MUST_CHECK enum err mqtt_login_check(const struct options *options);
 
-/** Append a CONNECT for a persistent session. ERR_IO, ERR_INVALID: an unusable password file. */
-MUST_CHECK enum err mqtt_login_put_connect(const struct options *options,
-                                           const struct options_broker *broker,
+/** Append a CONNECT for a persistent session. The broker's client_id must be filled in
+ * (mqtt_client_ids.h). ERR_IO, ERR_INVALID: an unusable password file. */
+MUST_CHECK enum err mqtt_login_put_connect(const struct options_broker *broker,
                                            enum mqtt_version version, struct bytes *out);
 
 #endif

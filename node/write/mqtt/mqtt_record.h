@@ -65,7 +65,7 @@ bool mqtt_record_is_due(const struct mqtt_record *record, bool is_connected, boo
 void mqtt_record_write(struct mqtt_record *record, const struct mqtt_held *held,
                        struct mqtt_record_contact contact, uint64_t now_ms);
 
-/* ---- On the meta leader -------------------------------------------------------------------- */
+/* ---- On the meta leader, with each broker's client_id filled in (mqtt_client_ids.h) -------- */
 
 /** Read the stored record. Without a valid one, `*ret_held` is empty. */
 void mqtt_record_load(struct mqtt_record *record, const struct worker *worker,
@@ -81,7 +81,7 @@ void mqtt_record_inherit(const struct worker *worker, const struct options_broke
 bool mqtt_record_commit(struct mqtt_record *record, const struct worker *worker,
                         const struct options_broker *broker);
 
-/** With over MQTT_RECORD_KEPT records, drop the oldest one whose broker is not in the settings. */
-void mqtt_record_prune(const struct worker *worker);
+/** With over MQTT_RECORD_KEPT records, drop the oldest one whose broker is not in `options`. */
+void mqtt_record_prune(const struct worker *worker, const struct options_mqtt *options);
 
 #endif

@@ -4,11 +4,15 @@
 
 #include "client/common/net/connect_limits.h"
 #include "client/common/net/resolve.h"
+#include "client/common/protocol/level.h"
+#include "client/common/protocol/restore_record.h"
+#include "node/cluster/meta/meta_service.h"
 #include "node/cluster/replica/replica.h"
 #include "node/settings/options_mqtt.h"
 #include "node/settings/stored_settings.h"
 #include "node/worker/open_writers.h"
 #include "node/worker/report_table.h"
+#include "node/write/mqtt/mqtt_client_ids.h"
 #include "node/write/mqtt/mqtt_login.h"
 #include "node/write/mqtt/mqtt_record.h"
 #include "node/write/mqtt/mqtt_retry.h"
@@ -89,8 +93,11 @@ struct subscriber {
     uint32_t count;
     struct broker *brokers[OPTIONS_BROKERS_MAX]; /* Owned, in the order of the settings. */
     struct broker *retired;                      /* Owned: those whose sessions have yet to end. */
-    uint64_t follow_ms; /* When to follow the settings again, after an error; 0: never. */
-    uint64_t prune_ms;  /* When to look for the records of removed brokers next. */
+    uint64_t follow_ms;          /* When to follow the settings again, after an error; 0: never. */
+    uint64_t prune_ms;           /* When to look for the records of removed brokers next. */
+    struct options_mqtt options; /* The settings that it follows, with all client identifiers. */
+    uint64_t ids_version;        /* Of the document that those are from; 0: there was none. */
+    struct bytes ids;            /* Owned: what that document should have; empty: it does. */
 };
 
 /* The record of REPORT_BROKER, whose key is the broker's index. */
@@ -106,10 +113,16 @@ static struct broker *broker_of(struct mqtt_session *session)
     return CONTAINER_OF(session, struct broker, session);
 }
 
+static const struct documents *site_documents(const struct worker *worker)
+{
+    return &meta_state(worker->node->meta)->documents;
+}
+
 /* Without the site's stored settings, the node could change its session's filters. */
 static bool should_subscribe(const struct worker *worker)
 {
     return worker->phase == WORKER_RUNNING &&
+           !restore_record_is_unconfirmed(site_documents(worker)) &&
            live_settings_check_applied(worker->settings) == ERR_OK &&
            atomic_load_explicit(&worker->node->takes_writes[META_GROUP], memory_order_relaxed);
 }
@@ -530,8 +543,8 @@ static void connected(struct conn *conn, enum err err)
     if (err == ERR_VERSION)
         err = err_wrap(err, "the broker does not seem to use TLS on this port");
     if (err == ERR_OK)
-        err = mqtt_login_put_connect(&broker->worker->node->options, &broker->options,
-                                     broker->retry.version, mqtt_session_out(session));
+        err = mqtt_login_put_connect(&broker->options, broker->retry.version,
+                                     mqtt_session_out(session));
     if (err != ERR_OK) {
         mqtt_session_abort(session, err_detail());
         return;
@@ -708,9 +721,11 @@ static void publish(struct broker *broker, uint32_t at, bool is_active)
         status->proven_ms = now_ms;
     if (is_active != status->is_active)
         status->left_ms = is_active ? 0 : now_ms;
-    if (is_active || status->led_ms == 0 || mqtt_subscriber_is_elsewhere(broker->worker->node))
+    if (is_active || status->led_ms == 0 || mqtt_subscriber_is_elsewhere(broker->worker->node) ||
+        restore_record_is_unconfirmed(site_documents(broker->worker)))
         status->led_ms = now_ms;
-    if (!is_active && mqtt_subscriber_is_elsewhere(broker->worker->node))
+    if (!is_active && mqtt_subscriber_is_elsewhere(broker->worker->node) &&
+        !restore_record_is_unconfirmed(site_documents(broker->worker)))
         broker->followed_ms = now_ms;
     status->is_active = is_active;
     status->is_connected = is_active && broker->state.now == CONNECTED &&
@@ -817,6 +832,8 @@ static struct broker *find_or_make(struct worker *worker, struct broker *old[OPT
     memcpy(&broker->options, options, sizeof *options);
     broker->subscriptions.options = &broker->options;
     broker->status.since_ms = worker_now_ms();
+    mqtt_stats_printable(slice_from_text(options->client_id), broker->status.client_id,
+                         sizeof broker->status.client_id);
     if (namesake != NULL) { /* A flow's count of losses must not decrease. */
         broker->status.gaps = namesake->status.gaps;
         broker->followed_ms = namesake->heard_ms;
@@ -843,10 +860,15 @@ static enum err follow_broker(struct broker *broker)
 /* A broker whose settings are the same keeps its connection. Returns the last error. */
 static enum err follow_settings(struct subscriber *subscriber)
 {
-    const struct options_mqtt *options = &worker_options(subscriber->worker)->mqtt;
+    const struct worker *worker = subscriber->worker;
+    struct options_mqtt *options = &subscriber->options;
     struct broker *old[OPTIONS_BROKERS_MAX] = {0};
     struct err_note error = {.code = ERR_OK};
 
+    memcpy(options, &worker_options(worker)->mqtt, sizeof *options);
+    subscriber->ids_version = mqtt_client_ids_version(site_documents(worker));
+    mqtt_client_ids_assign(site_documents(worker), worker->node->options.cluster.id, options,
+                           &subscriber->ids);
     for (uint32_t i = 0; i < subscriber->count; i++)
         old[i] = subscriber->brokers[i];
     subscriber->count = 0;
@@ -877,8 +899,26 @@ static void prune_records(struct subscriber *subscriber, bool is_active, uint64_
         return;
     if (is_active && subscriber->prune_ms != 0 &&
         live_settings_check_routes(subscriber->worker) == ERR_OK)
-        mqtt_record_prune(subscriber->worker);
+        mqtt_record_prune(subscriber->worker, &subscriber->options);
     subscriber->prune_ms = is_active ? now_ms + PRUNE_MS : 0;
+}
+
+/* Until this has succeeded, each node assigns the same identifiers from the old document. A node of
+ * 0.14.0 would not, so nothing is stored while one may lead. */
+static void store_ids(struct subscriber *subscriber)
+{
+    const struct document_edit edit = {.name = slice_from_text(RESTORE_RECORD_CLIENT_IDS),
+                                       .body = bytes_text(&subscriber->ids)};
+    struct node *node = subscriber->worker->node;
+    enum err err;
+
+    if (edit.body.size == 0 || subscriber->ids.failed || node_level(node) < LEVEL_COMMANDS)
+        return;
+    err = meta_service_commit(node->meta, &(struct meta_change){.edits = &edit, .edit_count = 1},
+                              NULL);
+    if (err != ERR_OK && err != ERR_BUSY && err != ERR_NOT_LEADER)
+        log_every(LOG_AGAIN_MS, LOG_WARN, "mqtt: the client identifiers were not stored: %s",
+                  err_detail());
 }
 
 static void tick(struct part *part, uint64_t now_ms)
@@ -890,10 +930,13 @@ static void tick(struct part *part, uint64_t now_ms)
 
     tasks->unreachable_broker = NULL;
     worker->node->has_brokers = is_active;
-    if (subscriber->follow_ms != 0 && now_ms >= subscriber->follow_ms)
+    if ((subscriber->follow_ms != 0 && now_ms >= subscriber->follow_ms) ||
+        subscriber->ids_version != mqtt_client_ids_version(site_documents(worker)))
         live_settings_report(worker->node, worker->number, LIVE_BROKERS,
                              follow_settings(subscriber));
     end_retired(subscriber, now_ms);
+    if (is_active)
+        store_ids(subscriber);
     prune_records(subscriber, is_active, now_ms);
     for (uint32_t i = 0; i < subscriber->count; i++) {
         struct broker *broker = subscriber->brokers[i];
@@ -934,6 +977,7 @@ static void free_subscriber(struct part *part)
         next = broker->next_retired;
         free_broker(broker);
     }
+    bytes_fini(&subscriber->ids);
     free(subscriber);
     for (uint32_t at = 0; at < OPTIONS_BROKERS_MAX; at++)
         report_table_remove(REPORT_BROKER, at);

@@ -15,6 +15,8 @@
  *           acknowledged and dropped.
  * RECORD    The site stores those filters, and when it last heard the broker (mqtt_record.h). So
  *           the next leader can report what became of the messages since then (mqtt_gap.h).
+ * RESTORE   The identifier outlasts a restore (mqtt_client_ids.h), so a restored site stays on
+ *           standby until it is confirmed (restore_record.h).
  * ACCESS    With access.required, rows are written as the client "mqtt".
  * CHANGES   A broker whose other settings or secrets change is disconnected as at a handover, and
  *           then connected anew. One whose password or TLS files cannot be read waits for them.
@@ -33,6 +35,8 @@ MUST_CHECK enum err mqtt_subscriber_open(struct worker *worker);
 
 /** One broker, as this node sees it. Counts begin when the node starts. */
 struct mqtt_subscriber_status {
+    char client_id[OPTIONS_PATH_MAX]; /* As mqtt_stats_printable() gives it. */
+
     bool is_active;     /* This node is the subscriber. */
     bool is_connected;  /* The broker has accepted the connection. */
     bool is_subscribed; /* It has also granted all topics. */

@@ -16,6 +16,7 @@ from harness import BIN, ENVIRONMENT, ROOT, SEED, millrace, must, spawn, total, 
 from harness.ledger import DAY, Key, RollupLedger, UplinkLedger
 from harness.machines import Machines
 from harness.managed import ManagedSite
+from harness.problems import confirm_restore
 from harness.stored_uplink import Managed, ManagedCenter
 from harness.uplink import Center, End, Site
 from harness.waiting import COMMAND_PAUSE
@@ -59,6 +60,7 @@ def split_in_place(end, shards):
     cluster.name, cluster.shards = cluster.name + "-b", shards
     must(restore([backup], node.dir, shards, name=cluster.name))
     cluster.found(former / "keys/site.key")
+    confirm_restore(node)
     assert len(json.loads(end.admin("cluster", "nodes", "--json"))["shards"]) == shards
 
 

@@ -250,26 +250,6 @@ def test_a_running_node_that_lacks_a_zone_hands_over_and_is_ready_once_that_is_i
     assert errors(leader) == []
 
 
-def test_a_restored_site_has_the_documents_and_can_be_kept_from_the_brokers(make_cluster, tmp_path, port):
-    node = make_cluster(nodes=1, **SMALL).start().nodes[0]
-    hall = {"name": "hall", "url": f"mqtt://127.0.0.1:{port}", "topics": ["#"], "client_id": "plant"}
-    store(node, "set", f"mqtt.brokers={json.dumps([hall])}", "access.required=true")
-    must(node.run("backup", node.dir, tmp_path / "backup"))
-    assert node.stop() == 0
-    node.dir.rename(tmp_path / "old")
-    node.cluster.name = "copy"
-    node.configure([node])
-    restored = run(BIN / "millrace", "restore", "--id", 1, "--cluster", "copy", tmp_path / "backup", node.dir)
-    assert restored.returncode == 0 and "--skip-documents" in restored.stderr
-
-    node.start("--skip-documents")
-    node.wait_ready()
-    assert json.loads(node.run("status", "--json").stdout)["nodes"][0]["mqtt"] is None
-    assert {each["path"]: each["source"] for each in documents(node)["settings"]}["access.required"] == "stored"
-    store(node, "unset", "mqtt.brokers", "alertmanager")
-    assert must(node.run("config", "get", "settings")) == "access:\n  required: true\n"
-
-
 def test_a_stored_rule_file_replaces_its_namesake_and_keeps_the_alert(make_cluster, tmp_path):
     (tmp_path / "plant.yml").write_text(HOT % 100)
     settings = f"rules: {{files: ['{tmp_path}/*.yml'], interval: 200ms}}\n"

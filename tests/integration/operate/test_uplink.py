@@ -7,6 +7,7 @@ import pytest
 from harness import millrace, must, wait_until
 from harness.link import Link
 from harness.modbus import Gateway
+from harness.problems import confirm_restore
 from harness.uplink import Center, Site
 
 pytestmark = pytest.mark.default_election_timeout
@@ -308,6 +309,7 @@ def test_either_end_is_restored_while_the_gateway_runs(make_cluster, tmp_path):
         # The new rows get log indexes that the gateway has counted as sent before.
         kept = site.export()
         restore(site, tmp_path / "site", "site-2")
+        confirm_restore(site.cluster.nodes[0])
         site.write(rows(3, first=NOW - 5 * DAY))
         wait_until(lambda: center.rows_of("ship-7") == sorted({*kept, *site.export()}), site.difference)
 

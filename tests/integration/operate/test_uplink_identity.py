@@ -7,6 +7,7 @@ import pytest
 
 from harness import millrace, must, wait_until
 from harness.modbus import Gateway
+from harness.problems import confirm_restore
 from harness.uplink import Center, End, Site
 from harness.waiting import COMMAND_PAUSE
 
@@ -82,6 +83,7 @@ def test_a_restored_site_does_not_undo_a_correction(center, make_cluster, tmp_pa
         site.wait_equal()
     node.config.write_text(node.config.read_text().replace("id: test", "id: again"))
     replace_disk(site, lambda to: must(millrace("restore", "--id", 1, "--cluster", "again", tmp_path / "backup", to)))
+    confirm_restore(node)
     with site.gateway():
         site.wait_status(lambda status: status["refused"])
         assert center.rows_of("ship-2") == [f"meter kwh=5 {TODAY}"]

@@ -8,6 +8,7 @@ import pytest
 from harness import Cluster, millrace, mqtt, must, wait_until
 from harness.clocks import DAY, Clocks
 from harness.managed import ManagedSite, wait_serving
+from harness.problems import confirm_restore
 from harness.rules import Receiver, seconds
 from harness.webhooks import Hook, counts, put
 
@@ -179,7 +180,9 @@ def test_a_restored_site_reports_only_what_nobody_has(tmp_path):
         for oven in "unseen", "later":  # By the second start, there is a newer resolution.
             clocks.start(node)
             wait_serving(node)
-            if oven == "later":
+            if oven == "unseen":
+                confirm_restore(node)
+            else:
                 page.write("oven,id=later temp=300", "oven,id=later temp=20", ago_s=-300)
             wait_told(oven, BOTH)
             assert (hook.told("over"), hook.told("hot"), hook.told("unseen")) == (BOTH, FIRING, BOTH)

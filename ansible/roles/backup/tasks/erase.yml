@@ -2,6 +2,9 @@
 - name: Remove the old node
   when: millrace_machine.has_data and millrace_restore_erase | default(false) | bool and not ansible_check_mode
   block:
+    - name: Identify the old site
+      ansible.builtin.import_tasks: identify.yml
+
     # Disabled, so that a reboot cannot start an empty node.
     - name: Stop the old node
       ansible.builtin.systemd:

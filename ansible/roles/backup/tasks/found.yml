@@ -53,6 +53,10 @@
     settings: {site: {name: "{{ millrace_site }}"}}
   when: is_prepared and millrace_is_first
 
+- name: Confirm the restore
+  ansible.builtin.import_tasks: confirm.yml
+  when: is_prepared
+
 - name: Remove what was prepared
   millrace_restore:
     step: finish

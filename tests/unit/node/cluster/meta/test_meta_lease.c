@@ -1,8 +1,10 @@
 /* The meta leader and leases: the quorum, the site's time, and a change of leadership. */
 #include "client/common/protocol/frame.h"
+#include "client/common/protocol/restore_record.h"
 #include "tests/unit/node/cluster/meta/meta_fake.h"
 
 static struct lease_response response;
+static const char *name = "bus";
 
 static void responded_cb(struct route *route)
 {
@@ -19,7 +21,7 @@ static void responded_cb(struct route *route)
 
 static bool granted(uint64_t holder, enum lease_op op)
 {
-    struct lease_request message = {holder, 1, 1, {{.op = op, .name = {"bus", 3}}}};
+    struct lease_request message = {holder, 1, 1, {{.op = op, .name = slice_from_text(name)}}};
     struct order_request *request = calloc(1, sizeof *request);
 
     request->route.done = responded_cb;
@@ -73,4 +75,18 @@ Test(meta_lease, the_response_has_the_time_if_the_site_knows_it)
     atomic_store(&node.time.offset_ns, SITE_TIME_UNKNOWN);
     cr_assert(granted(1, LEASE_RENEW));
     cr_assert_eq(response.time_ns, 0);
+}
+
+Test(meta_lease, an_unconfirmed_site_grants_only_scrapes_and_otherwise_seems_to_be_down)
+{
+    const struct document_edit edit = {.name = slice_from_text(RESTORE_RECORD_UNCONFIRMED),
+                                       .body = slice_from_text("")};
+    struct documents *documents = &meta->state.documents;
+    const struct documents_change change = {documents->version, 0, slice_from_text(""), &edit, 1};
+
+    cr_assert_eq(documents_apply(documents, &change), ERR_OK);
+    cr_assert_not(granted(1, LEASE_ACQUIRE));
+    cr_assert_eq(last_code, ERR_UNAVAILABLE);
+    name = LEASE_SCRAPE_PREFIX "nodes";
+    cr_assert(granted(1, LEASE_ACQUIRE));
 }
