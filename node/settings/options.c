@@ -535,17 +535,18 @@ static enum err check_own_backup(const struct options_backup *backup)
 static enum err finish(const struct options_source *source, bool is_inherited)
 {
     struct options *options = source->options;
+    const struct options_node *own = own_node(options);
     enum err err = require(source);
 
     if (err == ERR_OK)
         err = check_nodes(options);
-    if (err == ERR_OK && own_node(options) == NULL)
-        err = err_set(ERR_INVALID, "node.id is %" PRIu64 ", but %s has no node with this id",
-                      options->node.id, nodes_path);
     if (err != ERR_OK)
         return err;
-    derive(source, own_node(options));
-    derive_hosts(source, own_node(options), is_inherited);
+    if (own == NULL)
+        return err_set(ERR_INVALID, "node.id is %" PRIu64 ", but %s has no node with this id",
+                       options->node.id, nodes_path);
+    derive(source, own);
+    derive_hosts(source, own, is_inherited);
     err = check_ports(options);
     if (err == ERR_OK)
         err = check_listed_names(options->listen.browser_names);

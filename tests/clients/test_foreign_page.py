@@ -52,10 +52,8 @@ def test_a_page_of_another_origin_writes_to_no_port(shared_browser, node, page_p
         assert fetch(shared_browser, own + path, **post) == [0, ""]  # It has arrived, and its response is hidden.
     assert fetch(shared_browser, own + QUERY) is None
     assert fetch(shared_browser, own + "/ping") is None
-    # The node's reads are shorter than the long URL.
-    for port, path in [(node.native + 4, "/" + "a" * 600_000), *((node.native + n, "/") for n in (4, 5)),
-                       (node.native, "/"), (node.peer, "/")]:
-        assert fetch(shared_browser, f"http://{HOST}:{port}{path}", **post) is None
+    for port in node.native, node.peer, node.native + 4, node.native + 5:
+        assert fetch(shared_browser, f"http://{HOST}:{port}/", **post) is None
         assert shared_browser.value("new Promise(done => { const socket = new WebSocket(arguments[0]); "
                                     "socket.onopen = socket.onerror = event => done(event.type); })",
                                     f"ws://{HOST}:{port}/") == "error"
@@ -66,7 +64,7 @@ def test_a_page_whose_name_points_at_the_node_gets_nothing(shared_browser, node)
     """As after DNS rebinding, the script and the node have one origin."""
     disguise = {"headers": {"User-Agent": "curl/8.0", "Accept-Language": "*"}, "referrerPolicy": "no-referrer"}
     for port, path in (node.http, QUERY), (node.admin, "/status"):
-        shared_browser.driver.get(f"http://news.test:{port}/ping")
+        shared_browser.driver.get(f"http://news.test:{port}/health")
         for options in {}, disguise, {"method": "POST", "body": LINES}:
             status, text = fetch(shared_browser, "/write?db=plant&precision=ns" if "body" in options else path,
                                  **options)

@@ -252,8 +252,8 @@ static void get_buffer(struct conn *of, uint8_t **ret_buffer, size_t *ret_size)
 }
 
 /* Recognize an HTTP request. Its sender would wait for a response forever, while the body was
- * stored in the wrong database. A web page could make a browser send one, with a URL that is longer
- * than any read, so a browser's methods are known by their start. */
+ * stored in the wrong database. A web page can choose a URL so long that a read ends within the
+ * version, so a browser's requests are known by their start. */
 static bool is_http(const char *text, size_t size, bool is_start)
 {
     static const char *const starts[] = {"GET /", "HEAD /", "POST /", "OPTIONS /",

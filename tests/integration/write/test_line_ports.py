@@ -108,6 +108,13 @@ def test_other_networks_are_kept_out(site):
     assert count(site, "bytes", "127.0.1.1") == 0
 
 
+@pytest.mark.parametrize("start", [b"POST /a HT", b"GET /", b"\x16\x03\x01\x02"])
+def test_a_browsers_request_is_known_before_its_first_line_ends(site, start):
+    with connect(site, "127.0.0.3") as stream:
+        stream.sendall(start)
+        wait_closed(stream)
+
+
 def test_a_stream_may_be_cut_anywhere_and_bad_lines_harm_no_others(site):
     source, sent = "127.0.0.4", 0
     with connect(site, source) as stream:
