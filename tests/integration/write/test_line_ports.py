@@ -110,7 +110,7 @@ def test_other_networks_are_kept_out(site):
 
 @pytest.mark.parametrize("start", [b"POST /a HT", b"GET /", b"\x16\x03\x01\x02"])
 def test_a_browsers_request_is_known_before_its_first_line_ends(site, start):
-    with connect(site, "127.0.0.3") as stream:
+    with connect(site, "127.0.0.23") as stream:
         stream.sendall(start)
         wait_closed(stream)
 
