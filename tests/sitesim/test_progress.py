@@ -63,6 +63,7 @@ class Overload:
     BYTES_PER_S, REQUEST_BYTES = 250_000, 64_000
     FITTING = 10 * BYTES_PER_S // REQUEST_BYTES  # So many requests get through within their time.
     SETTLE_S, MEASURE_S = 20, 60
+    LIBRARY_DEPTH = 10  # A program that uses the library has so many rows in flight.
 
     def __init__(self, port, bottleneck):
         self.world, self.port = new_world(shards=2, seal_bytes="64MiB"), port
@@ -89,15 +90,39 @@ class Overload:
                 else:
                     time.sleep(2 + rng.random())
 
-    def goodput(self, clients):
-        """The acknowledged bytes, as a share of what one link or disk takes."""
-        settled, acknowledged = now() + self.SETTLE_S, []
+    def stream(self, number, end, connection):
+        rng, times = random.Random(number), itertools.count(self.world.first_time)
+        while now() < end:
+            with contextlib.suppress(library.LibraryError):
+                for time_s in itertools.islice(times, self.LIBRARY_DEPTH):
+                    text = padding(rng, self.REQUEST_BYTES)
+                    connection.write_lines(f'pump,id=s{number} padding="{text}" {time_s}{NANOSECONDS}\n')
+                connection.flush()
+
+    def goodput(self, requests):
+        """The acknowledged bytes with so many requests in flight, as a share of what one link or disk takes."""
+        end, acknowledged, connections = now() + self.SETTLE_S + self.MEASURE_S, [], []
+
+        def count_after(seconds):
+            time.sleep(seconds)
+            return len(acknowledged) + sum(each.counts().rows_acknowledged for each in connections)
+
+        with self.world.writers_host:
+            if self.port == "library":
+                address = self.world.site.connection_string(self.node, 30)
+                connections += [library.Connection(address) for _ in range(-(-requests // self.LIBRARY_DEPTH))]
         with threads() as start:
-            for number in range(clients):
-                start(self.send, number, settled + self.MEASURE_S, acknowledged)
+            for number, connection in enumerate(connections):
+                start(self.stream, number, end, connection)
+            for number in range(0 if connections else requests):
+                start(self.send, number, end, acknowledged)
+            before = count_after(self.SETTLE_S)
+            count = count_after(self.MEASURE_S) - before
+        for connection in connections:
+            with contextlib.suppress(library.LibraryError):
+                connection.close()
         for node in self.world.site.nodes:
             assert node.process.poll() is None, "\n".join(node.log_lines()[-30:])
-        count = sum(settled <= moment < settled + self.MEASURE_S for moment in acknowledged)
         return count * self.REQUEST_BYTES / (self.MEASURE_S * self.BYTES_PER_S)
 
 
