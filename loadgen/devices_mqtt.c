@@ -8,6 +8,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "client/common/formats/mqtt_load.h"
 #include "client/common/formats/mqtt_packet.h"
 #include "loadgen/devices.h"
 
@@ -25,10 +26,12 @@ static enum err begin_handshake(struct devices *devices, struct device *device)
     const char *token = devices_token(devices, device);
     struct mqtt_connect connect = {
         .version = MQTT_V311, .clean_start = true, .keep_alive_s = UINT16_MAX};
-    char id[48];
+    const struct run *run = devices->run;
+    char id[64 + NAME_SIZE_MAX];
 
-    (void)snprintf(id, sizeof id, "load%dw%ud%u", (int)getpid(), devices->writer->number,
-                   (unsigned)(device - devices->all));
+    (void)snprintf(id, sizeof id, "%s%dw%ud%u%s%s", run->names_database ? MQTT_LOAD_PREFIX : "load",
+                   (int)getpid(), devices->writer->number, (unsigned)(device - devices->all),
+                   run->names_database ? "/" : "", run->names_database ? run->plan.database : "");
     connect.client_id = slice_from_text(id);
     if (token != NULL) {
         connect.user = slice_from_text("millrace-loadgen");

@@ -86,6 +86,8 @@ void html_number(FILE *out, double value)
 {
     if (!isfinite(value))
         fputs("&ndash;", out);
+    else if (value >= 999.5e9)
+        fprintf(out, "%.*f&nbsp;T", value < 9.995e12 ? 2 : value < 99.95e12, value / 1e12);
     else if (value >= 999.5e6)
         fprintf(out, "%.3g&nbsp;G", value / 1e9);
     else if (value >= 999.5e3)

@@ -12,6 +12,7 @@
 #include <time.h>
 
 #include "client/millrace.h"
+#include "loadgen/capacity.h"
 #include "loadgen/html.h"
 #include "loadgen/report.h"
 #include "loadgen/usage.h"
@@ -494,30 +495,35 @@ static void write_search(FILE *out, const struct search *search)
     fputs("</table></div></section>\n", out);
 }
 
-static void write_nodes(FILE *out, const struct usage *usage)
+static void write_nodes(FILE *out, const struct result *result)
 {
+    const struct usage *usage = &result->usage;
+    struct capacity capacity = capacity_of(result);
+
     fputs("<section class=wide><h2>Nodes</h2><div class=scroll><table>"
-          "<tr><th>name<th>CPU time<th>most memory<th>workers<th>version<th>address",
+          "<tr><th>name<th>peak memory<th>cores used<th>bytes written a day<th>bytes stored in ",
           out);
+    html_text(out, result->plan.retention);
+    fputs("<th>workers<th>version<th>address", out);
     for (uint32_t n = 0; n < usage->node_count; n++) {
         const struct usage_node *node = &usage->nodes[n];
-        double cpu_s = 0, most = NAN;
+        const struct capacity_node *needs = &capacity.nodes[n];
+        bool has_responded = node->version[0] != '\0';
 
-        for (uint32_t i = 0; i < usage->count; i++) {
-            most = fmax(most, usage->samples[i].memory_bytes[n]);
-            cpu_s += i + 1 < usage->count ? fmax(0, used_s(&usage->samples[i], n)) : 0;
-        }
         fputs("\n<tr><td>", out);
         chart_label(out, color_of(n), node->name);
-        write_cell(out, isnan(most) ? NAN : cpu_s, "s");
-        write_cell(out, most / (double)MIB, "MiB");
-        write_cell(out, isnan(most) ? NAN : (double)node->workers, "");
+        write_cell(out, needs->peak_memory_bytes / (double)MIB, "MiB");
+        write_cell(out, needs->cores, "");
+        write_cell(out, needs->written_bytes_per_day, "");
+        write_cell(out, needs->disk_bytes, "");
+        write_cell(out, has_responded ? (double)node->workers : NAN, "");
         fputs("<td>", out);
-        html_text(out, isnan(most) ? "no answer" : node->version);
+        html_text(out, has_responded ? node->version : "no answer");
         fputs("<td>", out);
         html_text(out, node->address);
     }
-    fputs("</table></div></section>\n", out);
+    fprintf(out, "</table></div><p>A value takes %.2f bytes, %s.</p></section>\n",
+            capacity.value_bytes, capacity_source(&capacity));
 }
 
 static void write_errors(FILE *out, const struct result *result)
@@ -579,16 +585,16 @@ bool page_write(const struct result *result, const struct search *search, int ar
         write_latency(out, result);
         write_percentiles(out, result);
         write_cpu(out, result);
-        if (result->usage.node_count > 0) {
+        if (result->usage.node_count > 0)
             write_memory(out, result);
-            write_nodes(out, &result->usage);
-        }
         if (result->plan.queries > 0)
             write_queries(out, &result->queries);
         if (search->count > 0)
             write_search(out, search);
         write_errors(out, result);
         write_setting(out, result, argc, argv);
+        if (result->usage.node_count > 0)
+            write_nodes(out, result);
         html_end(out);
         good = !ferror(out);
         good = fclose(out) == 0 && good;

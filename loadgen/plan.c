@@ -26,7 +26,7 @@ static const char usage[] =
     "  --tls-cert FILE, --tls-key FILE    authenticate with this client certificate and key\n"
     "  --token TOKEN               or with this token; both require the reader and writer roles\n"
     "  --logins FILE               messages, mqtt: a token for each connection (name,token)\n"
-    "  --db NAME                   database                        [default]\n"
+    "  --db NAME                   a database without other data   [" PLAN_DATABASE "]\n"
     "  --protocol NAME                                             [native]\n"
     "        native      blocks of rows, sent with libmillrace\n"
     "        http        line protocol over HTTP\n"
@@ -76,6 +76,7 @@ static const char usage_sizes[] =
     "  --seed N                    random seed for series and values    [1]\n"
     "  --verify                    read all rows back; list lost, duplicate and unexpected ones\n"
     "  --max-failed N              exit with 1 if more than N rows fail; all: no limit    [all]\n"
+    "  --retention DURATION        report the disk that the rows of this period take    [365d]\n"
     "  --json FILE                 write the summary as JSON (- for standard output)\n"
     "  --html FILE                 write an HTML report with charts\n"
     "  --quiet                     do not print progress every second\n"
@@ -119,7 +120,7 @@ static const char usage_notes[] =
     "Exit codes: 0 success; 1 lost, duplicate or unexpected rows, more failed rows than\n"
     "            --max-failed, nothing acknowledged, or no rate met the P99 target; 2 usage "
     "error;\n"
-    "            3 no node is reachable\n";
+    "            3 no node is reachable, or the database is refused\n";
 
 const char *plan_protocol_name(enum plan_protocol protocol)
 {
@@ -187,6 +188,19 @@ static int take_time(const char *option, const char *text, int64_t unit_ns, bool
     if (!(may_be_0 ? value >= 0 : value > 0) || value > (double)PLAN_SECONDS_MAX)
         return wrong(option, text, allowed);
     *ret_time = value;
+    return -1;
+}
+
+static int take_retention(struct plan *plan, const char *text)
+{
+    int64_t ns;
+
+    if (amount_duration(text, &ns) != ERR_OK || ns == 0)
+        return wrong("retention", text, "a duration with its unit, such as 90d");
+    if (amount_check_retention(slice_from_text(text)) != ERR_OK)
+        return wrong("retention", text, "write minutes as min, and months in days");
+    plan->retention = text;
+    plan->retention_s = (double)ns / NS_PER_S;
     return -1;
 }
 
@@ -305,6 +319,8 @@ static int take(struct plan *plan, int option, const char *value)
         return take_time("warmup", value, NS_PER_S, true, &plan->warmup_s);
     case 'F':
         return take_time("find-max", value, NS_PER_MS, false, &plan->p99_ms);
+    case 'R':
+        return take_retention(plan, value);
     case 'S':
         return number(value, 0, UINT64_MAX, &plan->seed) ? -1
                                                          : wrong("seed", value, "a whole number");
@@ -351,6 +367,7 @@ static const struct option options[] = {
     {"version", no_argument, NULL, 'v'},
     {"placement", required_argument, NULL, 'P'},
     {"max-failed", required_argument, NULL, 'X'},
+    {"retention", required_argument, NULL, 'R'},
     {NULL, 0, NULL, 0},
 };
 
@@ -596,7 +613,9 @@ static int take_benchmark(struct plan *plan, int argc, char **argv)
 int plan_parse(int argc, char **argv, struct plan *ret_plan)
 {
     struct plan plan = {.nodes = getenv("MILLRACE_NODE"),
-                        .database = "default",
+                        .database = PLAN_DATABASE,
+                        .retention = "365d",
+                        .retention_s = 365 * 86400,
                         .workload = WORKLOAD_ROWS,
                         .connections = 2,
                         .seed = 1,

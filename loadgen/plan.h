@@ -9,6 +9,7 @@
 #include <stdio.h>
 
 #define PLAN_LOCAL_NODE "127.0.0.1:7400"
+#define PLAN_DATABASE   "load"
 
 enum plan_protocol {
     PLAN_NATIVE,
@@ -72,8 +73,10 @@ struct plan {
     uint64_t rate;    /* Rows/s of all connections together; 0: as fast as they are acknowledged. */
     uint32_t queries; /* Queries a second beside the writes; 0: none. */
     double duration_s;
-    double warmup_s; /* Comes before the duration, and is left out of rates and latencies. */
-    double p99_ms;   /* Look for the highest rate that keeps this P99; 0: run once. */
+    double warmup_s;       /* Comes before the duration, and is left out of rates and latencies. */
+    double p99_ms;         /* Look for the highest rate that keeps this P99; 0: run once. */
+    const char *retention; /* For which the report computes the disk, as it was given. */
+    double retention_s;
     uint64_t seed;
     bool benchmark;   /* Options that are not given are those of the published benchmark. */
     bool text_rows;   /* Native messages go in ROW frames, even to a node that takes ROWS frames. */

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "client/millrace.h"
+#include "loadgen/capacity.h"
 #include "loadgen/usage.h"
 
 enum { AHEAD_NOTICE_MS = 1000 };
@@ -149,6 +150,40 @@ static void print_transactions(const struct tally *tally)
            floor(rate / 1e4) / 100, floor(rate * 100 / target), target / 1e6);
 }
 
+/* In the decimal units of disks, with three significant digits. */
+static void print_bytes(double bytes)
+{
+    static const char *const units[] = {"B", "kB", "MB", "GB", "TB", "PB"};
+    size_t unit = 0;
+
+    for (; bytes >= 999.5 && unit + 1 < sizeof units / sizeof *units; unit++)
+        bytes /= 1000;
+    printf("%.3g %s", bytes, units[unit]);
+}
+
+static void print_capacity(const struct result *result)
+{
+    struct capacity capacity = capacity_of(result);
+
+    printf("  stored        %.2f bytes a value, %s\n", capacity.value_bytes,
+           capacity_source(&capacity));
+    for (uint32_t n = 0; n < result->usage.node_count; n++) {
+        const struct capacity_node *node = &capacity.nodes[n];
+
+        printf("  %-13s ", result->usage.nodes[n].name);
+        if (isnan(node->cores)) {
+            puts("did not respond often enough to be measured");
+            continue;
+        }
+        printf("peak memory %.0f MiB, %.2f cores, writes ", node->peak_memory_bytes / (1 << 20),
+               node->cores);
+        print_bytes(node->written_bytes_per_day);
+        printf(" a day, stores ");
+        print_bytes(node->disk_bytes);
+        printf(" in %s\n", result->plan.retention);
+    }
+}
+
 static void print_summary(const struct result *result, const struct search *search)
 {
     const struct tally *tally = &result->tally;
@@ -177,6 +212,8 @@ static void print_summary(const struct result *result, const struct search *sear
         printf("  highest rate  none that was tried keeps a P99 of %g ms\n", result->plan.p99_ms);
     if (result->plan.benchmark)
         print_transactions(tally);
+    if (result->usage.node_count > 0)
+        print_capacity(result);
 }
 
 /* ---- JSON ---------------------------------------------------------------------------------- */
@@ -243,6 +280,31 @@ static json_t *queries_json(const struct result_queries *queries)
     return root;
 }
 
+static json_t *figure_json(double figure)
+{
+    return isnan(figure) ? json_null() : json_real(figure);
+}
+
+static json_t *capacity_json(const struct result *result)
+{
+    struct capacity capacity = capacity_of(result);
+    json_t *nodes = json_array();
+
+    for (uint32_t n = 0; n < result->usage.node_count; n++) {
+        const struct capacity_node *node = &capacity.nodes[n];
+
+        (void)json_array_append_new(
+            nodes, json_pack("{s:s, s:o, s:o, s:o, s:o}", "name", result->usage.nodes[n].name,
+                             "peak_memory_bytes", figure_json(node->peak_memory_bytes), "cores",
+                             figure_json(node->cores), "written_bytes_per_day",
+                             figure_json(node->written_bytes_per_day), "disk_bytes",
+                             figure_json(node->disk_bytes)));
+    }
+    return json_pack("{s:f, s:f, s:b, s:o}", "retention_s", result->plan.retention_s,
+                     "bytes_per_value", capacity.value_bytes, "bytes_per_value_measured",
+                     capacity.is_measured, "nodes", nodes);
+}
+
 /* Add the members that only some runs have. */
 static void add_optional(json_t *root, const struct result *result, const struct search *search)
 {
@@ -283,6 +345,8 @@ static void add_optional(json_t *root, const struct result *result, const struct
     if (plan->workload == WORKLOAD_REPLAY)
         (void)json_object_set_new(root, "replay_bytes_left",
                                   json_integer((json_int_t)result->replay_left));
+    if (result->usage.node_count > 0)
+        (void)json_object_set_new(root, "capacity", capacity_json(result));
 }
 
 static json_t *summary_json(const struct result *result, const struct search *search)

@@ -7,6 +7,7 @@
 #ifndef LOADGEN_RESULT_H
 #define LOADGEN_RESULT_H
 
+#include "loadgen/database.h"
 #include "loadgen/plan.h"
 #include "loadgen/timeline.h"
 #include "loadgen/usage.h"
@@ -95,7 +96,8 @@ struct result {
     double own_share; /* The share of its machine's cores that the generator used, 0 to 1. */
     struct run_verdict verdict;
     struct timeline timeline; /* Filled only for an HTML page. */
-    struct usage usage;       /* Filled only for an HTML page. */
+    struct usage usage;
+    struct database_size size; /* Zeroed unless all its rows are those of this program. */
 };
 
 /** The rows that were rejected for good, or were never acknowledged. */

@@ -65,6 +65,8 @@ struct run {
     struct tls *tls;             /* Owned, for own sockets; NULL: no TLS. */
     struct roster roster;        /* While the writers run, the thread of usage.h updates it. */
     int port_offset;             /* From a node's native port to the one that devices use. */
+    bool names_database;         /* MQTT clients name the plan's database (mqtt_load.h). */
+    bool was_empty;              /* That database had no rows before the first run. */
     uint64_t start_ns, end_ns;   /* When the writers start and stop. Monotonic. */
     pthread_mutex_t gate;        /* The main thread holds it until these times are set. */
     atomic_uint begun;           /* Writers that wait for that, or have. */

@@ -34,6 +34,45 @@ static void add_new_nodes(struct usage *usage)
     }
 }
 
+static double number_of(const json_t *object, const char *key)
+{
+    return json_number_value(json_object_get(object, key));
+}
+
+static void take_counters(struct usage_node *node, const json_t *status)
+{
+    struct usage_counters now = {number_of(status, "uptime_s"), number_of(status, "cpu_s"),
+                                 number_of(json_object_get(status, "disk"), "written_bytes")};
+
+    if (node->last.seconds > 0 && now.seconds > node->last.seconds &&
+        now.cpu_s >= node->last.cpu_s && now.written_bytes >= node->last.written_bytes) {
+        node->used.seconds += now.seconds - node->last.seconds;
+        node->used.cpu_s += now.cpu_s - node->last.cpu_s;
+        node->used.written_bytes += now.written_bytes - node->last.written_bytes;
+    }
+    node->last = now;
+}
+
+/* Samples miss short peaks. The kernel's figure has them, but counts only if it is of this run. */
+static void take_peak(struct usage_node *node, const json_t *status)
+{
+    double lifetime_bytes = number_of(status, "memory_peak_bytes");
+
+    if (node->lifetime_peak_bytes > 0 && lifetime_bytes != node->lifetime_peak_bytes)
+        node->peak_bytes = fmax(node->peak_bytes, lifetime_bytes);
+    node->peak_bytes = fmax(node->peak_bytes, number_of(status, "memory_bytes"));
+    node->lifetime_peak_bytes = lifetime_bytes;
+}
+
+static double share_of(const json_t *shards)
+{
+    size_t hosted = 0, count = json_array_size(shards);
+
+    for (size_t i = 0; i < count; i++)
+        hosted += json_is_true(json_object_get(json_array_get(shards, i), "hosted"));
+    return count > 0 ? (double)hosted / (double)count : 0;
+}
+
 static void take_node(struct usage *usage, json_t *status, struct usage_sample *sample)
 {
     const char *name, *version;
@@ -56,6 +95,10 @@ static void take_node(struct usage *usage, json_t *status, struct usage_sample *
         (void)snprintf(node->name, sizeof node->name, "%s", name);
     (void)snprintf(node->version, sizeof node->version, "%s", version);
     node->workers = (uint32_t)workers;
+    node->shard_share = share_of(json_object_get(status, "shards"));
+    take_peak(node, status);
+    if (sample->at_s >= usage->run->plan.warmup_s)
+        take_counters(node, status);
     sample->cpu_s[n] = cpu_s;
     sample->memory_bytes[n] = memory_bytes;
 }

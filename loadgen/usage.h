@@ -1,5 +1,5 @@
 /*
- * usage.h - samples the CPU time and memory of each node during a run, from the site's status.
+ * usage.h - samples each node's CPU time, memory and writes during a run, from the site's status.
  *
  * The same samples keep the run's roster up to date. Nodes have the same index as in the roster.
  *
@@ -28,11 +28,20 @@ struct usage_sample {
     double memory_bytes[ROSTER_NODES_MAX]; /* Resident memory; NAN likewise. */
 };
 
+struct usage_counters {
+    double seconds, cpu_s, written_bytes;
+};
+
 struct usage_node {
     char name[64];
     char address[PLAN_HOST_MAX + 8];
     char version[32]; /* It is "" if the node never responded. */
     uint32_t workers;
+    double shard_share;         /* The part of the site's shards that it holds, 0 to 1. */
+    double peak_bytes;          /* Its most resident memory during the run. */
+    double lifetime_peak_bytes; /* The same since it started, at its last response; 0: none. */
+    struct usage_counters last; /* Since it started, at its last response after the warm-up. */
+    struct usage_counters used; /* After the warm-up, between responses without a restart. */
 };
 
 struct usage {

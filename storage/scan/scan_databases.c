@@ -235,7 +235,7 @@ static enum err put_database(struct columns *columns, struct slice name,
     return err;
 }
 
-static enum err put_databases(const struct databases *databases, bool with_audit,
+static enum err put_databases(const struct databases *databases, const char *only, bool with_audit,
                               scan_batch_cb take, void *arg)
 {
     struct columns columns = {0};
@@ -243,6 +243,7 @@ static enum err put_databases(const struct databases *databases, bool with_audit
 
     for (uint32_t i = 0; i < databases->map.count && err == ERR_OK; i++) {
         if (databases->map.names[i].size > 0 &&
+            (only == NULL || slice_is(databases->map.names[i], only)) &&
             (with_audit || !audit_key_is_storage(databases->map.names[i])))
             err = put_database(&columns, databases->map.names[i], &databases->figures[i]);
     }
@@ -253,7 +254,7 @@ static enum err put_databases(const struct databases *databases, bool with_audit
 }
 
 enum err scan_databases(const struct snapshot *snapshot, const struct scan_limits *limits,
-                        bool with_audit, scan_batch_cb batch, void *arg)
+                        const char *only, bool with_audit, scan_batch_cb batch, void *arg)
 {
     struct databases databases = {.snapshot = snapshot, .limits = limits};
     enum err err = database_map_extend(&databases.map, snapshot->series);
@@ -273,7 +274,7 @@ enum err scan_databases(const struct snapshot *snapshot, const struct scan_limit
     if (err == ERR_OK)
         err = count_sources(&databases);
     if (err == ERR_OK)
-        err = put_databases(&databases, with_audit, batch, arg);
+        err = put_databases(&databases, only, with_audit, batch, arg);
     free(databases.figures);
     database_map_fini(&databases.map);
     return err;

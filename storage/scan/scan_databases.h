@@ -23,11 +23,12 @@
 #include "storage/scan/scan.h"
 
 /**
+ * only        the storage name of the one database to list; NULL: all
  * with_audit  also list the databases that have the storage name of the audit trail
  * Errors      ERR_CORRUPT, ERR_NO_MEMORY, ERR_CANCELED, ERR_TIMEOUT; those of `batch`
  */
 MUST_CHECK enum err scan_databases(const struct snapshot *snapshot,
-                                   const struct scan_limits *limits, bool with_audit,
-                                   scan_batch_cb batch, void *arg);
+                                   const struct scan_limits *limits, const char *only,
+                                   bool with_audit, scan_batch_cb batch, void *arg);
 
 #endif

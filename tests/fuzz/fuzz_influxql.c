@@ -82,7 +82,7 @@ static enum err scan(const struct query *query, struct job_request *request)
     if (--until_limit == 0)
         return err_set(ERR_LIMIT, "the answer is too large");
     if (query->about == QUERY_DATABASES)
-        return scan_databases(shard, &limits, false, take_batch, &request->columns);
+        return scan_databases(shard, &limits, NULL, false, take_batch, &request->columns);
     if (query->about != QUERY_ROWS)
         return scan_labels(shard, query, &limits, take_batch, &request->columns);
     if (query->functions.size > 0)

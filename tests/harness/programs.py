@@ -129,10 +129,13 @@ SURPLUS = "or else rows were applied twice"  # From a note of the load generator
 
 
 class Load(subprocess.Popen):
-    """A running load generator."""
+    """A running load generator. Unless it `is_guarded`, it shares the database "default" with the test's own rows."""
 
     def __init__(self, *arguments: Any, programs: pathlib.Path = BIN,
-                 environment: Optional[dict[str, str]] = None) -> None:
+                 environment: Optional[dict[str, str]] = None, is_guarded: bool = False) -> None:
+        if not is_guarded:
+            arguments = ("--db", "default", "--quiet", *arguments)
+            environment = {"MILLRACE_FAULT": "loadgen.any_database:broken:1", **(environment or {})}
         super().__init__(words_of((programs / "millrace-loadgen", *overridden("--quiet", *arguments))),
                          text=True, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, env=extended(environment))
 

@@ -342,7 +342,7 @@ static enum err scan_shard(const struct snapshot *shard, const struct query *que
                            struct job_request *request)
 {
     if (query->about == QUERY_DATABASES)
-        return scan_databases(shard, &limits, false, take_batch, &request->columns);
+        return scan_databases(shard, &limits, NULL, false, take_batch, &request->columns);
     if (query->about == QUERY_TABLES && query->changes.on)
         return scan_changes_tables(shard, query, &limits, take_batch, &request->columns);
     if (query->about != QUERY_ROWS)

@@ -174,13 +174,16 @@ static void gather_memory(const struct node *node, struct status_facts *facts)
 {
     FILE *statm = fopen("/proc/self/statm", "re");
     uint64_t page = (uint64_t)sysconf(_SC_PAGESIZE), all = 0, files = 0;
+    struct rusage process = {0};
 
     if (statm != NULL) {
         if (fscanf(statm, "%*u %" SCNu64 " %" SCNu64, &all, &files) != 2)
             all = files = 0;
         (void)fclose(statm);
     }
+    (void)getrusage(RUSAGE_SELF, &process);
     facts->memory = (struct status_memory){.resident_bytes = all * page,
+                                           .peak_bytes = (uint64_t)process.ru_maxrss * 1024,
                                            .file_bytes = files * page,
                                            .anon_bytes = (all - files) * page,
                                            .limit_bytes = memory_limit(),

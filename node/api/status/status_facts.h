@@ -78,7 +78,7 @@ struct status_rates {
 };
 
 struct status_memory {
-    uint64_t resident_bytes, file_bytes, anon_bytes, limit_bytes, site_limit_bytes;
+    uint64_t resident_bytes, peak_bytes, file_bytes, anon_bytes, limit_bytes, site_limit_bytes;
     uint64_t names_bytes, names_limit_bytes;
     bool is_short, names_are_low;
 };

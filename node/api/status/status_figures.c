@@ -58,6 +58,7 @@ static const struct figure process_figures[] = {
     {FACT(meta.has_caught_up), "meta_caught_up"},
     {FACT(memory.resident_bytes), "memory_bytes", "process_resident_memory_bytes",
      "Resident memory"},
+    {FACT(memory.peak_bytes), "memory_peak_bytes"},
     {FACT(memory.anon_bytes), "memory_anon_bytes"},
     {FACT(memory.file_bytes), "memory_file_bytes", "millrace_memory_file_bytes",
      "Resident memory of mapped files, which the kernel can reclaim"},

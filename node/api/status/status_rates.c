@@ -78,7 +78,12 @@ void status_rates_measure(struct status_facts *facts, uint64_t elapsed_ms)
 struct status_rates status_rates_last(void)
 {
     struct status_rates rates = {.growth_per_day = FIGURE_UNKNOWN};
+    struct rusage usage;
 
     (void)report_table_get(REPORT_RATES, 0, 0, sizeof rates, &rates);
+    /* A load test divides this by the node's uptime, so it must not be a second old. */
+    if (getrusage(RUSAGE_SELF, &usage) == 0)
+        rates.written_bytes = max_u64(
+            rates.written_bytes, (uint64_t)(unsigned long)usage.ru_oublock * RUSAGE_BLOCK_BYTES);
     return rates;
 }

@@ -78,6 +78,7 @@ struct mqtt_inbox {
     struct in6_addr address; /* Of that device. */
     struct slice client;     /* Owned: see mqtt_inbox_set_client(). */
     bool follows_database;   /* `database` is mqtt.database, and the inbox sets it. */
+    bool is_load_test;       /* The site's rules do not apply (mqtt_load.h). */
     bool from_broker;        /* A retained message is old, so its rows need timestamps. */
     bool has_backlog;        /* What is added with a QoS comes from the queue of that broker. */
     bool is_will;            /* It has arrived at `next_ns`, and no client waits for it. */
@@ -117,7 +118,7 @@ struct mqtt_inbox {
     struct writer_timing writer;
 };
 
-/** Copy the client identifier that rules may use. False: there is no memory. */
+/** Copy the client identifier that rules may use, with a NUL. False: there is no memory. */
 MUST_CHECK bool mqtt_inbox_set_client(struct mqtt_inbox *inbox, struct slice identifier);
 /** Drop all messages without calling any event. Their rows may still be stored. */
 void mqtt_inbox_fini(struct mqtt_inbox *inbox);

@@ -111,7 +111,8 @@ class Server:
         """The generator's summary, and as "memory_mib" the sum of the most that each process has held."""
         file = self.directory / f"summary{threading.get_ident()}.json"
         done = subprocess.run([str(self.programs / "millrace-loadgen"), *self.address(), *flags.split(), "--quiet",
-                               "--json", str(file)], capture_output=True, text=True, check=False)
+                               *["--db", "default"] * ("--db" not in flags), "--json", str(file)],
+                              capture_output=True, text=True, check=False)
         if done.returncode != 0:
             raise RuntimeError(f"{self.name}, {flags}:\n{done.stdout}{done.stderr}")
         return dict(json.loads(file.read_text()),

@@ -517,7 +517,7 @@ def test_a_rate_puts_http_off_until_it_is_raised(site, limit):
         assert site.get(name, path, data=rows(0, 1000), over=over), "a large batch gets in"
         expect_limit(site.request(name, path, data=rows(990, 20), over=over), limit)
         assert site.get("writer", path, data=rows(2000, 1)), "others go on"
-        site.admin("role", "set", name, "writer")
+        site.admin("role", "set", name, "writer", f"--{limit}", "0")
         wait_until(lambda: site.request(name, path, data=rows(990, 20), over=over).status == 204, "still limited")
     assert count_of(site, name) == 1021
 
@@ -531,7 +531,7 @@ def test_a_rate_puts_the_library_off_until_it_is_raised(site, limit, tmp_path):
     writer = spawn(BIN / "millrace", "write", tmp_path / "rows", "--db", name, "--node", site.cluster.natives(),
                    *site.flags(name), environment=site.environment)
     wait_until(lambda: limited(site) > before, "nothing is refused")
-    site.admin("role", "set", name, "writer")
+    site.admin("role", "set", name, "writer", f"--{limit}", "0")
     assert writer.wait(timeout=TIMEOUT) == 0
     assert count_of(site, name) == 20000
 

@@ -2,6 +2,7 @@
 import concurrent.futures
 import html.parser
 import json
+import pathlib
 import re
 import shlex
 import socket
@@ -187,6 +188,56 @@ def test_queries_that_are_overdue_count_as_failed_and_have_no_latency(site):
     assert queries["chart"] == {"count": 0, "rows": 0, "latency_us": {"p50": None, "p99": None, "max": None}}
     text = site.load(*flags).output()
     assert "0 x chart: no response to measure" in text and "queries were overdue" in text
+
+
+def test_no_protocol_writes_into_a_database_that_is_in_use(make_cluster):
+    cluster = make_cluster(nodes=1, shards=1, workers=1)
+    node, = cluster.nodes
+    node.configure(cluster.nodes, settings=f"mqtt: {{port: {node.native + 4}, database: plant, "
+                                           "rules: [{topic: '#', database: plant, table: all}]}\n")
+    cluster.start()
+    must(cluster.run("write", "--db", "plant", "-", data="cpu,host=a v=1 1"))
+
+    def load(protocol, *flags, code=0):
+        return cluster.load("--protocol", protocol, "--series", "5", "--rate", "100", "--duration", "0.1", "--verify",
+                            *flags, is_guarded=True).output(code)
+
+    for protocol in "native", "http", "messages", "mqtt", "library-messages":
+        assert 'the database "plant" has the table "cpu"' in load(protocol, "--db", "plant", code=3)
+    assert "has the table" in load("http", "--db", "plant/other", code=3)
+    assert 'must contain "load"' in load("mqtt", "--db", "other", code=3)
+    for workload in "tsbs", "devices":
+        assert "lost 0, doubled 0" in load("mqtt", "--workload", workload)
+    assert must(cluster.run("export", "--db", "plant")).splitlines() == ["cpu,host=a v=1 1"]
+    assert {each["name"] for each in json.loads(must(cluster.run("db", "list", "--json")))} == {"plant", "load"}
+
+    with socket.create_connection(("127.0.0.1", node.native + 4)) as device:
+        body = b"\0\4MQTT\4\2\0\0\0\x17millrace-load-1/payroll"
+        device.sendall(bytes([0x10, len(body)]) + body)
+        assert device.recv(4) == b"\x20\2\0\5"
+
+
+def test_the_report_ends_with_what_a_node_needs(tmp_path):
+    """The client has only the permissions that the manual gives it, and the database has existed before."""
+    with ManagedSite(tmp_path / "site", shards=1, settings="storage: {seal_bytes: 64KiB}\n") as site:
+        node = site.found()
+        assert "millrace role set load reader,writer --db load" in site.load(is_guarded=True).output(3)
+        for command in "db create load", "db drop load --yes", "db create load", "role set load reader,writer --db load":
+            site.admin(*command.split())
+        text = site.load("--tls-ca", site.ca, "--token", site.admin("token", "add", "load").strip(), "--series", "10",
+                         "--rate", "20000", "--batch", "1000", "--duration", "0.5", "--retention", "90d", "--json",
+                         tmp_path / "load.json", "--html", tmp_path / "load.html", is_guarded=True).output()
+        summary = json.loads((tmp_path / "load.json").read_text())
+        capacity = summary["capacity"]
+        needs, = capacity["nodes"]
+        assert re.search(r"peak memory \d+ MiB, .* cores, writes .* a day, stores .*B in 90d$", text), text
+        assert "bytes stored in 90d" in (tmp_path / "load.html").read_text().rpartition("<section")[2]
+        kernel = pathlib.Path(f"/proc/{node.process.pid}/status").read_text()
+        assert 0.5 < needs["peak_memory_bytes"] / 1024 / int(re.search(r"VmHWM:\s+(\d+)", kernel)[1]) < 1.1
+        assert needs["cores"] > 0 and needs["written_bytes_per_day"] > 0
+        assert capacity["bytes_per_value_measured"] and 0.2 < capacity["bytes_per_value"] < 8
+        assert needs["disk_bytes"] == pytest.approx(
+            summary["acknowledged_points_per_s"] * 90 * 86400 * capacity["bytes_per_value"])
 
 
 def test_the_node_the_ca_and_the_token_come_from_client_conf(tmp_path):

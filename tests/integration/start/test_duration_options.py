@@ -33,7 +33,7 @@ OPTIONS = [
     "millrace-loadgen --warmup",
 ]
 RETENTION = "millrace db set d --retention"
-LIFETIMES = ["millrace role --expires", "millrace token --expires"]
+LIFETIMES = ["millrace role --expires", "millrace token --expires", "millrace-loadgen --retention"]
 
 
 def parse(line):

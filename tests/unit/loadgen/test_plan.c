@@ -49,7 +49,7 @@ Test(plan, needs_no_options)
     cr_assert_eq(parse(""), -1);
     cr_assert_null(plan.nodes);
     cr_assert(plan.duration_s == 10 && plan.queries == 0);
-    cr_assert_str_eq(plan.database, "default");
+    cr_assert_str_eq(plan.database, "load");
     cr_assert_eq(plan.workload, WORKLOAD_ROWS);
     cr_assert_eq(plan.series, 100000);
     cr_assert_eq(plan.fields, 10);

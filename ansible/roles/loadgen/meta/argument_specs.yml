@@ -11,3 +11,4 @@ argument_specs:
         default: --duration 10 --rate 10000 --batch 100 --series 1000 --verify
         description: >-
           Options of C(millrace-loadgen). With C(--verify), the rows that devices write meanwhile appear as a note.
+          C(--retention) gives the period for which the report computes each node's disk.

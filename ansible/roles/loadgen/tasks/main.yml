@@ -32,5 +32,5 @@
 
 - name: Result
   ansible.builtin.debug:
-    msg: "{{ millrace_loadgen_run.stdout }}"
+    msg: "{{ millrace_loadgen_run.stdout_lines }}"
   when: not ansible_check_mode

@@ -56,7 +56,7 @@ static struct answer ask(const char *database)
     struct snapshot *snapshot = contents_snapshot(replica.store);
 
     cr_assert_not_null(snapshot);
-    cr_assert_eq(scan_databases(snapshot, &limits, false, take, &asked), ERR_OK, "%s",
+    cr_assert_eq(scan_databases(snapshot, &limits, NULL, false, take, &asked), ERR_OK, "%s",
                  err_detail());
     snapshot_free(snapshot);
     return asked.answer;
@@ -162,6 +162,6 @@ Test(scan_databases, ends_with_its_deadline)
     write("cpu", "a", 5);
     snapshot = contents_snapshot(replica.store);
     late.deadline_ns = 1;
-    cr_assert_eq(scan_databases(snapshot, &late, false, take, &asked), ERR_TIMEOUT);
+    cr_assert_eq(scan_databases(snapshot, &late, NULL, false, take, &asked), ERR_TIMEOUT);
     snapshot_free(snapshot);
 }
