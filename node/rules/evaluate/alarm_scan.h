@@ -17,8 +17,8 @@
  * CENTERS  No time passes for a track beyond the watermark of its site (watermarks.h). In an alarm
  *          for silence, later rows wait for it too, since those between may not have arrived yet.
  * LABELS   An alert has the labels of its rule, and the tags of its series under their converted
- *          names (metric_name.h). A name in UTF-8 that is not ASCII stays, since little of it would
- *          be left. A name that is taken gets an underscore appended.
+ *          names (metric_name.h). From level 14 on, a name in UTF-8 that is not ASCII stays.
+ *          A name that is taken gets an underscore appended.
  * Limits   ALARM_SERIES_MAX series. A backlog is followed for its last ALARM_RECENT_MS, and for
  *          ALARM_BACKLOG_MAX values of all series. Beyond that, tracks skip to their seeds.
  * Memory   The job's account.

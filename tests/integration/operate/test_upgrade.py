@@ -4,7 +4,9 @@ import pathlib
 
 import pytest
 
-from harness import BIN, mqtt, must, releases, run, wait_success
+from harness import BIN, mqtt, must, releases, run, wait_success, wait_until
+from harness.rules import Receiver, active, api
+from harness.webhooks import put
 
 pytestmark = pytest.mark.default_election_timeout
 
@@ -39,6 +41,34 @@ def test_a_site_is_upgraded_and_rolled_back_under_load(make_cluster, protocol, w
     cluster.wait_rows(load)
     load.stop().verified()
     cluster.wait_equal()
+
+
+def test_alarms_keep_firing_through_an_upgrade_and_a_rollback(make_cluster):
+    """Their checkpoints have the field `owed`, and get own tag names only once the upgrade is finalized."""
+    def firing():
+        wait_until(lambda: [each["rules"][0]["health"] for each in api(node, "rules")["groups"]] == ["ok"], node.tail)
+        return {name: alert["activeAt"] for alert in active(node, "Hot") for name in alert["labels"]
+                if name != "alertname"}
+
+    old = releases.programs(releases.PREVIOUS)
+    with Receiver() as manager:
+        cluster = make_cluster(nodes=1, shards=1, programs=old, settings=f"alertmanager: {{urls: '{manager.url}'}}\n")
+        node = cluster.start().nodes[0]
+        cluster.bin = BIN
+        node.write("/write", "oven,цех=1 temp=300")
+        put(node, "rules/hot.yml", {"groups": [{"name": "hot", "interval": "200ms", "rules": [
+            {"alert": "Hot", "alarm": {"table": "oven", "field": "temp", "above": 250}}]}]})
+        wait_until(lambda: manager.alerts("Hot"), node.tail)
+        change(node, BIN)
+        node.write("/write", "oven,Größe=1 temp=300")
+        before = wait_until(lambda: len(found := firing()) == 2 and found, node.tail)
+        assert set(before) == {"___", "Gr__e"}
+        assert "owed" in must(node.run("export", "--table", "ALERTS_CHECKPOINT"))
+        for programs in old, BIN:
+            change(node, programs)
+            assert firing() == before
+        cluster.finalize()
+        wait_until(lambda: firing() == {"цех": before["___"], "Größe": before["Gr__e"]}, firing)
 
 
 @pytest.mark.parametrize("nodes", ["previous", "current"])
