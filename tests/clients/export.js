@@ -16,8 +16,8 @@ const provider = new MeterProvider({
   resource: resourceFromAttributes({
     'service.namespace': 'north', 'service.name': 'oven', 'service.instance.id': '7', 'host.name': 'panel-3',
     'process.command_args': ['oven', '-v'], 'process.pid': 41}),
-  readers: [new PeriodicExportingMetricReader(
-    {exporter: new OTLPMetricExporter(), exportIntervalMillis: 3600000, exportTimeoutMillis: 120000})],
+  readers: [new PeriodicExportingMetricReader({exporter: new OTLPMetricExporter(),
+    ...process.env.OTEL_EXPORTER_OTLP_TIMEOUT && {exportIntervalMillis: 3600000, exportTimeoutMillis: 120000}})],
   views: [{instrumentName: 'bake.duration', aggregation: {type: AggregationType.EXPONENTIAL_HISTOGRAM}}],
 });
 

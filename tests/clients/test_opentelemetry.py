@@ -98,6 +98,18 @@ def test_sdk_retries_without_a_quorum(sdk, tmp_path, monkeypatch):
         check_series(read(first.http, "default"))
 
 
+@pytest.mark.stock
+def test_the_default_timeouts_outlast_a_leader_that_hangs(sdk, tmp_path):
+    with Cluster(tmp_path) as site:
+        leader, other, _ = site.start().nodes
+        leader.freeze()
+        try:
+            assert not export(other.http, "", "proto", TIMEOUT="")
+        finally:
+            leader.thaw()
+        check_series(read(other.http, "default"))
+
+
 def test_large_request(tmp_path):
     """A full body of histograms, while another client writes single rows to the same worker."""
     point = otlp.point(10**12, {"id": 1}, count=160 * 2**40, scale=3, positive={"bucketCounts": [2**40] * 160})

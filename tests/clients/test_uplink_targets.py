@@ -152,7 +152,7 @@ def test_influxdb_refuses_rows_beyond_its_retention(influx):
 
 
 @pytest.fixture
-def victoria(tmp_path):
+def victoria(tmp_path, request):
     def is_up() -> bool:
         with contextlib.suppress(OSError):
             return fetch(base + "/health", BASIC) == "OK"
@@ -161,7 +161,8 @@ def victoria(tmp_path):
     require("targets", "victoria-metrics")
     port = reserve_ports(10)
     base = f"http://127.0.0.1:{port}"
-    with subprocess.Popen(["victoria-metrics", f"-storageDataPath={tmp_path}/victoria", "-retentionPeriod=100y",
+    retention = [] if request.node.get_closest_marker("stock") else ["-retentionPeriod=100y"]
+    with subprocess.Popen(["victoria-metrics", f"-storageDataPath={tmp_path}/victoria", *retention,
                            f"-httpListenAddr=127.0.0.1:{port}", "-httpAuth.username=me", "-httpAuth.password=secret"],
                           stderr=subprocess.DEVNULL) as server:
         try:
@@ -199,6 +200,17 @@ def test_victoria_metrics_has_every_value(victoria, login):
     found = export(victoria, '{site="ship-7",site_="aft",db="fleet"}')
     assert {series["metric"]["__name__"]: series["values"] for series in found} == {
         "pump_f": [1.5], "pump_u": [5], "pump_b": [1]}, found
+
+
+@pytest.mark.stock
+def test_victoria_metrics_by_default_keeps_a_month_and_does_not_say_so(victoria, login):
+    """The manual warns of both limits, since no response shows them."""
+    with Target(victoria + "/write?db=fleet", **login) as target:
+        target.must("claim")
+        reply = target.store([f"pump v={days} {time.time_ns() + days * 86400 * 10**9}" for days in (-40, -20, 0, 3)])
+    assert reply.lines == [], reply
+    wait_until(lambda: [series["values"] for series in export(victoria, "pump_v")] == [[-20, 0]],
+               lambda: export(victoria, "pump_v"))
 
 
 def test_victoria_metrics_with_awkward_names(victoria, login):

@@ -10,6 +10,7 @@ folder:
     sensors=N    add this many sensors
     shift=N      move the index of the plant's namespace, and all numeric IDs, by N
     clock=N      set the clock N seconds ahead
+    stock=1      keep the library's own limits
     login=N      take N seconds to activate a session; only open62541
     texts=N      add Notes/TextM, which are N texts of 12 KB that change with each tick; only open62541
     image=N      add Line/Image, which changes each second; an `i` on stdin switches it between 4 bytes and N KiB

@@ -81,7 +81,8 @@ class Session:
 class Postgresql:
     """As a context manager it stops itself, and checks that no backend has crashed."""
 
-    def __init__(self, environment: Optional[dict[str, str]] = None, tree: pathlib.Path = TREE) -> None:
+    def __init__(self, environment: Optional[dict[str, str]] = None, tree: pathlib.Path = TREE,
+                 is_stock: bool = False) -> None:
         modules = sorted(tree.glob("usr/lib/postgresql/*/lib/millrace.so"))
         programs = pathlib.Path("/", modules[-1].relative_to(tree)).parents[1] / "bin" if modules else tree
         if PREFIX:
@@ -98,8 +99,9 @@ class Postgresql:
                   "--auth=trust", self.dir / "data", cwd=self.dir, **account)
         environment = sanitizer_environment(modules[-1], self.dir) | (environment or {})
         environment["GCOV_PREFIX"] = str(self.dir / "coverage")
-        settings = {"listen_addresses": "", "unix_socket_directories": self.dir, "fsync": "off", "jit": "off",
-                    "timezone": "UTC"}
+        settings = {"listen_addresses": "", "unix_socket_directories": self.dir}
+        if not is_stock:
+            settings |= {"fsync": "off", "jit": "off", "timezone": "UTC"}
         if not PREFIX:
             settings["extension_destdir"] = shutil.copytree(tree, self.dir / "extension")
         self.log = self.dir / "log"

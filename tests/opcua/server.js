@@ -134,7 +134,7 @@ async function main() {
         securityModes: [ua.MessageSecurityMode.SignAndEncrypt, ...(option.open ? [ua.MessageSecurityMode.None] : [])],
         allowAnonymous: Boolean(option.open),
         userManager: { isValidUser: (user, password) => user === "historian" && password === "example" },
-        serverCapabilities: {
+        serverCapabilities: option.stock ? undefined : {
             maxSessions: 20, maxMonitoredItems: 200000, maxMonitoredItemsPerSubscription: 1000,
             maxSubscriptions: 200, maxSubscriptionsPerSession: 100, minSupportedSampleRate: 0,
             operationLimits: { maxNodesPerBrowse: 50, maxNodesPerRead: 100, maxMonitoredItemsPerCall: 500, maxNodesPerHistoryReadData: 10 },

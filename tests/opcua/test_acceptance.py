@@ -80,6 +80,20 @@ def test_a_cut_of_ten_seconds_loses_nothing(site, collect, blow):
         print(f"{line.wait_exact(first)} samples are exact")
 
 
+def test_a_server_with_its_own_limits_loses_nothing_in_a_cut(site, collect):
+    line = collect(site, {"stock": True, "sensors": 1500}, paths=["Plant/#"],
+                   exclude=[f"Plant/{folder}/#" for folder in ("Line", "Types", "Shapes", "Quality")])
+    with Link(line.server.port) as link, line.gateway(url=f"opc.tcp://{link.address}"):
+        line.wait_round()
+        first = line.wait_round()
+        link.cut()
+        time.sleep(10)
+        link.restore()
+        last = line.wait_round()
+        wait_until(lambda: not any(line.sensor_faults(first, last).values()), lambda: line.sensor_faults(first, last),
+                   pause_max=2)
+
+
 def test_a_backlog_that_exceeds_a_message_loses_nothing(site, tmp_path):
     with Server(tmp_path / "server", texts=30) as server, Link(server.port) as link:
         line = Collection(site, server, "backlog", url=f"opc.tcp://{link.address}",

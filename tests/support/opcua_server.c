@@ -533,14 +533,15 @@ static void configure(UA_ServerConfig *config, const char *place)
     config->serverUrlsSize = 1;
     config->tcpReuseAddr = true;
     config->applicationDescription.applicationUri = text("urn:example:plc");
-
+    config->historyDatabase = (UA_HistoryDatabase){.context = tick_times, .readRaw = read_history};
+    if (option("stock"))
+        return;
     config->maxNodesPerBrowse = 50;
     config->maxNodesPerRead = 100;
     config->maxMonitoredItemsPerCall = 500;
     config->maxMonitoredItemsPerSubscription = 1000;
     config->maxReferencesPerNode = 64;
     config->queueSizeLimits.max = 1000;
-    config->historyDatabase = (UA_HistoryDatabase){.context = tick_times, .readRaw = read_history};
 }
 
 int main(int count, char **words)

@@ -1,8 +1,10 @@
 """What users see: Grafana's requests, the manual's dashboard, the web UI, and InfluxQL in the CLI."""
 import base64
 import concurrent.futures
+import contextlib
 import gzip
 import hashlib
+import http.client
 import json
 import re
 import socket
@@ -152,6 +154,17 @@ def test_each_panel_of_the_dashboard_shows_what_collect_writes(site):
         for series in found:
             assert set(re.findall(r"\$tag_(\w+)", target["alias"])) == set(series["tags"]), target
             assert any(None not in row for row in series["values"]), target
+
+
+@pytest.mark.simulated
+def test_a_connection_stays_for_as_long_as_grafana_keeps_it(make_cluster):
+    """Grafana does not repeat a POST that meets the close."""
+    node = make_cluster(nodes=1, shards=1, workers=1).start().nodes[0]
+    with contextlib.closing(http.client.HTTPConnection("127.0.0.1", node.http, timeout=TIMEOUT)) as connection:
+        for pause_s in 0, 95:
+            time.sleep(pause_s)
+            connection.request("POST", "/query?q=SHOW+DATABASES")
+            assert b"databases" in connection.getresponse().read()
 
 
 def test_no_request_fails_while_a_leader_is_killed(site):

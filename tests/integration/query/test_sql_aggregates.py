@@ -38,6 +38,10 @@ def database(server, site):
     must(site.run("import", "--db", "plant", "--table", "odd", "-", data="time,device:tag,f:float,i:int\n" + "".join(
         f"2024-01-01T00:00:00Z,{name},{f},{i}\n2024-01-02T00:00:00Z,{name},{'inf' if name == 'both' else 2},3\n"
         for name, (f, i) in EXTREMES.items())))
+    return attach(server, site)
+
+
+def attach(server, site):
     sql = server.new_database()
     sql("CALL millrace.attach(%s, 'plant')", site.natives())
     sql("""CREATE SCHEMA plain; CREATE TABLE plain.sensor AS TABLE sensor; CREATE TABLE plain.odd AS TABLE odd;
@@ -272,3 +276,13 @@ def test_statements_that_exceed_one_request_become_raw_rows(sql):
         query = f"SELECT {FAULTS} FROM @sensor WHERE {condition}"
         assert isinstance(check_equal(sql, query), list)
         assert total(sql.plan(query.replace("@", "")), "Statements") == 1
+
+
+@pytest.mark.stock
+def test_a_server_with_its_defaults_compiles_large_joins_and_has_the_same_results(database, site):
+    joined = "SELECT device, max(temp * n) FROM @sensor, generate_series(1, 1000) n WHERE parts > n GROUP BY 1"
+    with Postgresql(is_stock=True) as stock:
+        sql = attach(stock, site)
+        assert ("JIT:",) in sql("EXPLAIN " + joined.replace("@", ""))
+        for query in [*FORMS, joined]:
+            check_equal(sql, query)
