@@ -5,7 +5,8 @@ import threading
 
 import pytest
 
-from harness import must, wait_until
+from harness import must, run, wait_until
+from harness.nodejs import require_nodejs
 from .tools import HOST
 
 QUERY = "/query?db=plant&q=SELECT+bar+FROM+pump"
@@ -70,6 +71,13 @@ def test_a_page_whose_name_points_at_the_node_gets_nothing(shared_browser, node)
                                  **options)
             assert status == 403 and "listen.browser_names" in text
     expect_unchanged(node)
+
+
+def test_fetch_in_nodejs_is_not_taken_for_a_browser(node):
+    require_nodejs()
+    script = (f"require('dns').lookup = (name, options, done) => done(null, [{{address: '{HOST}', family: 4}}]);"
+              f"fetch('http://news.test:{node.http}{QUERY}').then(response => response.text()).then(console.log)")
+    assert "4.25" in must(run("node", "-e", script, environment={"no_proxy": "*", "NO_PROXY": "*"}))
 
 
 @pytest.mark.parametrize("name", ["plant.test", HOST])

@@ -44,7 +44,8 @@ def settings_of(data, site="new", ids=(1,), **cluster):
 def node(settings, folder):
     """Runs a node without a network, and yields a function that runs the CLI against it."""
     config, socket = folder / "config", folder / "socket"
-    config.write_text(json.dumps({**settings, "listen": {"admin_socket": str(socket), "admin_host": "0.0.0.0"}}))
+    listen = {"host": "0.0.0.0", "admin_socket": str(socket), "admin_host": "0.0.0.0"}
+    config.write_text(json.dumps({**settings, "listen": listen}))
     with subprocess.Popen(["unshare", "--net", BIN / "millraced", "--config", config]) as process:
         try:
             wait_until(lambda: socket.exists() or process.poll() is not None, "the node does not start")

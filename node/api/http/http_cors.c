@@ -28,32 +28,30 @@ void http_cors_header(struct http_cors *cors, const char *field, const char *val
 
         note_host(cors, mark != NULL ? mark + strlen("://") : "");
     } else if (strcasecmp(field, "User-Agent") == 0) {
-        cors->is_mozilla =
-            text_starts_with(value, "Mozilla/") && strstr(value, "PowerShell/") == NULL;
-    } else if (strcasecmp(field, "Connection") == 0) {
-        cors->has_connection = true;
+        cors->is_mozilla = text_starts_with(value, "Mozilla/5.0") &&
+                           strstr(value, "PowerShell/") == NULL &&
+                           strstr(value, "(compatible") == NULL;
+    } else if (strcmp(field, "Connection") == 0) {
+        cors->keeps_alive = strcmp(value, "keep-alive") == 0;
     } else if (strcasecmp(field, "Accept-Language") == 0) {
         cors->has_language = true;
-    } else if (strncasecmp(field, "Sec-Fetch-", strlen("Sec-Fetch-")) == 0) {
-        const char *kind = field + strlen("Sec-Fetch-");
-
-        cors->has_fetch_mode |= strcasecmp(kind, "Mode") == 0;
-        cors->is_cross_site |= strcasecmp(kind, "Site") == 0 && text_has_suffix(value, "-site");
-        cors->is_document |= strcasecmp(kind, "Dest") == 0 && strcmp(value, "document") == 0;
+    } else if (strcasecmp(field, "Sec-Fetch-Site") == 0) {
+        cors->is_cross_site = text_has_suffix(value, "-site");
+    } else if (strcasecmp(field, "Sec-Fetch-Dest") == 0) {
+        cors->is_document = strcmp(value, "document") == 0;
     }
 }
 
 /* ---- Without authentication ---------------------------------------------------------------- */
 
-/* Some browsers let a script choose its User-Agent, but none lets it remove Accept-Language and
- * Connection, or add Sec-Fetch-Mode. Node.js sends all three, and Grafana's proxy no Connection. A
- * browser sends Sec-Fetch-Mode only to loopback names and addresses, and over TLS. */
+/* Some browsers let a script choose its User-Agent, but none lets it remove Accept-Language, or
+ * change "Connection: keep-alive". Programs that send the former spell the latter otherwise
+ * (Node.js, WinHTTP), or omit it (Grafana's proxy). */
 static bool is_browser(const struct http_request *request)
 {
     const struct http_cors *cors = &request->cors;
 
-    return request->from_page || cors->is_mozilla ||
-           (cors->has_language && cors->has_connection && !cors->has_fetch_mode);
+    return request->from_page || cors->is_mozilla || (cors->has_language && cors->keeps_alive);
 }
 
 /* Anybody can make a public name point at a node, but not one of these. */

@@ -30,9 +30,10 @@ struct http_conn;
 struct http_cors {
     char host[128]; /* HOST[:PORT] of the first Host or Origin; "": it is too long or malformed. */
     bool has_host;
-    bool is_mixed;   /* Another Host or Origin differs from it. */
-    bool is_mozilla; /* By User-Agent. */
-    bool has_language, has_connection, has_fetch_mode;
+    bool is_mixed;                   /* Another Host or Origin differs from it. */
+    bool is_mozilla;                 /* By User-Agent. */
+    bool has_language;               /* There is an Accept-Language. */
+    bool keeps_alive;                /* By Connection, in the spelling of browsers. */
     bool is_cross_site, is_document; /* By Sec-Fetch-Site and Sec-Fetch-Dest. */
 };
 

@@ -94,7 +94,9 @@ Test(http_cors, tells_foreign_pages_from_its_own_and_from_programs, .init = star
         "Host: edge1.lan\r\n" SCRIPT,
         "Host: db.example.com:7401\r\n" SCRIPT,
         PUBLIC "User-Agent: curl/8.0",
-        PUBLIC SCRIPT "\r\nSec-Fetch-Mode: cors",
+        PUBLIC "connection: keep-alive\r\naccept-language: *\r\nuser-agent: node",
+        PUBLIC "Connection: Keep-Alive\r\nAccept-Language: en-us\r\n"
+               "User-Agent: Mozilla/4.0 (compatible; Win32; WinHttp.WinHttpRequest.5)",
         PUBLIC "User-Agent: Grafana/11.0\r\nAccept-Language: de",
         PUBLIC
         "User-Agent: Mozilla/5.0 (Windows NT) WindowsPowerShell/5.1\r\nConnection: Keep-Alive",
