@@ -10,13 +10,13 @@
 #include "client/cli/common/cli_changes.h"
 #include "client/cli/common/cli_size.h"
 #include "client/cli/site/cli_config_settings.h"
+#include "client/common/net/connect_limits.h"
 #include "client/lib/client.h"
 #include "client/lib/client_config.h"
 
 enum {
     POLL_MS = 50,
     STATUS_TIMEOUT_MS = 5000,
-    PROBE_TIMEOUT_S = 2,
     PROGRESS_MS = 10000, /* Between two lines that say what the command waits for. */
     CHECK_MS = 5000,     /* For replicas that were just promoted to catch up. */
 };
@@ -105,7 +105,8 @@ void cli_running_print_awaited(const json_t *status)
 /* Returns NULL if a connection succeeds, and otherwise the reason. */
 static const char *probe(const char *host, int64_t port)
 {
-    const struct timeval timeout = {.tv_sec = PROBE_TIMEOUT_S};
+    const struct timeval timeout = {.tv_sec = CONNECT_LIMIT_TCP_MS / 1000,
+                                    .tv_usec = CONNECT_LIMIT_TCP_MS % 1000 * 1000L};
     const char *reason = "no address";
     struct addrinfo *list;
     char service[24];
