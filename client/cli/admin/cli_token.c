@@ -148,7 +148,11 @@ static int report_drop(const char *name, const struct access_list_tokens *tokens
                      : at == 0          ? "older"
                                         : "newer",
                      name, created, access_has_expired(dates, now_s) ? "had expired" : "was valid",
-                     is_left ? "the other one stays valid" : "the client has no valid token now");
+                     is_left ? "the other one stays valid"
+                     : tokens->count == 1 && dates->expires_s != 0
+                         ? "the client has no valid token now, and its next one expires only if "
+                           "you pass --expires"
+                         : "the client has no valid token now");
 }
 
 /* Revoke the older one of two tokens, unless only the newer one has expired, and say which. The

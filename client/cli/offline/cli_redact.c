@@ -7,6 +7,7 @@
 #include "client/cli/offline/cli_part.h"
 #include "client/common/net/site_ca.h"
 #include "client/common/protocol/config_wire.h"
+#include "client/common/protocol/level.h"
 #include "client/common/protocol/webhook_document.h"
 #include "client/common/yaml/yaml_credential.h"
 #include "storage/block/entry.h"
@@ -27,7 +28,7 @@ static bool redact_text(const struct cli_redact *redact, struct slice name, stru
         return false;
     (void)snprintf(path, sizeof path, "%.*s", (int)name.size, name.data);
     if ((is_present || !is_saved) &&
-        (redact->is_managed || yaml_credential_check(path, text) != ERR_INVALID))
+        (!redact->omits_present || yaml_credential_check(path, text) != ERR_INVALID))
         return false;
     memset((char *)text.data, WEBHOOK_DOCUMENT_REDACTED, text.size);
     return true;
@@ -42,10 +43,17 @@ static bool redact_documents(const struct cli_redact *redact)
     for (uint32_t i = 0; i < all->count; i++) {
         const struct document *each = &all->items[i];
 
-        if (!redact_text(redact, slice_from_text(each->name), document_body(each), true))
-            continue;
-        cli_error("backup", CLI_OK, "warning: the backup omits the text of %s", err_detail());
-        has_changed = true;
+        if (redact_text(redact, slice_from_text(each->name), document_body(each), true)) {
+            cli_error("backup", CLI_OK, "warning: the backup omits the text of %s", err_detail());
+            has_changed = true;
+        } else if (text_starts_with(each->name, CONFIG_WEBHOOKS) &&
+                   !webhook_document_is_encrypted(document_body(each)) &&
+                   yaml_credential_check(each->name, document_body(each)) == ERR_INVALID) {
+            cli_error("backup", CLI_OK,
+                      "warning: the backup has a credential of %s in plain text, since the upgrade "
+                      "is not finalized; see millrace cluster finalize",
+                      each->name);
+        }
     }
     for (uint32_t i = 0; i < all->history_count; i++) {
         const struct buf *text = all->history[i].before;
@@ -66,8 +74,10 @@ enum err cli_redact_state(struct cli_redact *redact, const char *dir)
     if (err != ERR_OK)
         return err;
     *redact = (struct cli_redact){
-        .is_active = state.level >= WEBHOOK_DOCUMENT_LEVEL,
-        .is_managed = documents_find(&state.documents, slice_from_text(SITE_CA_DOCUMENT)) != NULL,
+        .is_active = state.level >= LEVEL_OLDEST,
+        .omits_present =
+            state.level >= WEBHOOK_DOCUMENT_LEVEL &&
+            documents_find(&state.documents, slice_from_text(SITE_CA_DOCUMENT)) == NULL,
         .saved = state.applied,
         .documents = state.documents};
     if (redact->is_active && redact_documents(redact)) {

@@ -6,11 +6,11 @@
  * backup, each of their bytes becomes a '#':
  *
  *     a text that has been replaced or dropped     always
- *     a text with a credential (yaml_credential.h) unless the site is about to encrypt it
+ *     a text with a credential (yaml_credential.h) unless the site will encrypt it, or may be
+ *                                                  rolled back to a release that needs it
  *
  * INVARIANTS  Sizes stay, and equal texts are treated alike. So a node that replays the copied log
- *             reaches the state of the copied meta.mrc. Below WEBHOOK_DOCUMENT_LEVEL nothing
- *             changes, since the previous release may have to run from the backup.
+ *             reaches the state of the copied meta.mrc.
  * Thread      One.
  */
 #ifndef CLIENT_CLI_OFFLINE_CLI_REDACT_H
@@ -20,7 +20,8 @@
 
 /** A zeroed struct changes nothing. */
 struct cli_redact {
-    bool is_active, is_managed;
+    bool is_active;
+    bool omits_present;         /* Even a webhook that is in use loses a text with a credential. */
     uint64_t saved;             /* The last entry that meta.mrc covers. */
     struct documents documents; /* Owned. Those of meta.mrc, after the redaction. */
 };

@@ -6,12 +6,14 @@
 #include "client/common/yaml/yaml_tree.h"
 
 /* A name such as hall-12-line-3 changes three times, and a random token every few characters. */
-enum { TOKEN_SIZE_MIN = 14, TOKEN_CHANGES_MIN = 5 };
+enum { TOKEN_SIZE_MIN = 14, TOKEN_CHANGES_MIN = 5, COMMENT_MAX = 1024 };
 
 static bool names_credential(struct slice name)
 {
-    static const char *const ends[] = {"token",  "password",      "secret",    "key", "auth",
-                                       "cookie", "authorization", "signature", "sig"};
+    static const char *const ends[] = {
+        "token",         "password",   "secret",      "key",  "auth",   "cookie",
+        "authorization", "signature",  "sig",         "pass", "passwd", "pwd",
+        "passphrase",    "credential", "credentials", "?p",   "&p"};
 
     for (size_t i = 0; i < sizeof ends / sizeof *ends; i++) {
         size_t size = strlen(ends[i]);
@@ -82,22 +84,48 @@ static const struct yaml_node *find_credential(const struct yaml_node *parent)
     return NULL;
 }
 
+/* People keep an old value as a comment. Returns the line of the first such one, or 0. */
+static size_t find_in_comments(struct slice text)
+{
+    for (size_t at = 0, line = 1; at < text.size; line += text.data[at++] == '\n') {
+        char comment[COMMENT_MAX];
+        size_t size = 0;
+
+        if (text.data[at] != '#' || (at > 0 && !isspace((unsigned char)text.data[at - 1])))
+            continue;
+        while (size + 1 < sizeof comment && at + 1 < text.size && text.data[at + 1] != '\n')
+            comment[size++] = text.data[++at];
+        comment[size] = '\0';
+        if (strstr(comment, "{secret:") != NULL)
+            continue;
+        for (const char *colon = comment; (colon = strstr(colon, ": ")) != NULL; colon++) {
+            if (names_credential((struct slice){comment, (size_t)(colon - comment)}) &&
+                is_spelled_out(colon + 2))
+                return line;
+        }
+        if (contains_credential(slice_from_text(comment)))
+            return line;
+    }
+    return 0;
+}
+
 enum err yaml_credential_check(const char *name, struct slice text)
 {
     struct yaml_tree tree = {.name = name};
     const struct yaml_node *found = NULL;
     enum err err = yaml_tree_parse(&tree, text) == ERR_NO_MEMORY ? ERR_NO_MEMORY : ERR_OK;
+    size_t line;
 
     for (const struct yaml_node *node = tree.nodes; node != NULL && found == NULL;
          node = node->next)
         found = find_credential(node);
-    if (found != NULL)
-        err = yaml_tree_locate(
-            &tree, found,
-            err_set(
-                ERR_INVALID,
-                "this value has a credential, and the site has no key to encrypt it; write "
-                "{secret: NAME}, and put it into the file NAME in node.secrets_dir on each node"));
+    line = found != NULL ? found->line : find_in_comments(text);
     yaml_tree_fini(&tree);
-    return err;
+    if (line == 0)
+        return err;
+    return err_set(ERR_INVALID,
+                   "%s:%zu: this line has a credential, which the site cannot encrypt; write "
+                   "{secret: NAME}, and store it as secrets/NAME on a managed site, or else in "
+                   "node.secrets_dir on each node",
+                   name, line);
 }

@@ -1,7 +1,7 @@
 /*
  * yaml_credential.h - finds a credential that a YAML document spells out.
  *
- * A site without a key cannot encrypt a webhook, so it must tell whether the text has a credential:
+ * A site that cannot encrypt a webhook must tell whether its values or comments have a credential:
  *
  *     token: abc   X-Api-Key: abc     a key that ends with a word such as token, password or key
  *     https://host/?token=abc         a parameter with such a name
@@ -10,8 +10,8 @@
  *
  * {secret: NAME} is no credential, and neither is a value that begins with a template.
  *
- * Limits   A credential that looks like a word, such as a topic of ntfy, is not found. Comments are
- *          not searched, nor is anything after a syntax error.
+ * Limits   A credential that looks like a word, such as a topic of ntfy, is not found, nor
+ *          is a value after a syntax error.
  * Thread   Any.
  */
 #ifndef CLIENT_COMMON_YAML_YAML_CREDENTIAL_H

@@ -15,20 +15,20 @@ CANARY = "canary"
 
 
 def webhook(hook, word):
-    return (f"# {CANARY}\nurl: {hook.url}/{CANARY}-{word}\ntoken: {CANARY}\nheaders: {{X-Code: {CANARY}}}\n"
+    """No rule could recognize these credentials."""
+    return (f"# {CANARY}\nurl: {hook.url}/{CANARY}-{word}\nheaders: {{X-Code: {CANARY}}}\n"
             f"body: 'code={CANARY}&text={{{{ $status }}}}'\n")
 
 
-def leaks(node, backup):
+def leaks(node, backup, text=CANARY):
     wait_success(lambda: node.run("backup", node.dir, backup))
-    return [path.name for path in backup.rglob("*") if path.is_file() and CANARY.encode() in path.read_bytes()]
+    return [path.name for path in backup.rglob("*") if path.is_file() and text.encode() in path.read_bytes()]
 
 
 def delivers_to(node, hook):
     wait_success(lambda: node.run("webhook", "test", "phone"))
     path, headers, body = hook.accepted[-1]
-    assert (headers["Authorization"], headers["X-Code"], body) == (
-        f"Bearer {CANARY}", CANARY, f"code={CANARY}&text=firing".encode())
+    assert (headers["X-Code"], body) == (CANARY, f"code={CANARY}&text=firing".encode())
     return path.removeprefix(f"/{CANARY}-")
 
 
@@ -99,7 +99,9 @@ def test_the_webhooks_of_the_previous_release_leave_the_backups(tmp_path):
         for name, word in ("phone", "first"), ("phone", "second"), ("gone", "third"):
             wait_success(lambda: node.run("config", "put", f"webhooks/{name}", "-", data=webhook(hook, word)))
         must(node.run("config", "drop", "webhooks/gone"))
-        assert CANARY.encode() in (node.dir / "meta.mrc").read_bytes()
+        assert "{secret: NAME}" in node.run("config", "put", "webhooks/new", "-", data="url: http://a\ntoken: b").stderr
+        assert not leaks(node, tmp_path / "early", f"{CANARY}-third")
+        assert f"{CANARY}-second".encode() in (tmp_path / "early/meta.mrc").read_bytes()
         wait_success(lambda: node.run("cluster", "finalize"))
         wait_until(lambda: must(node.run("config", "history", "webhooks/phone")).count("replace") == 2, node.tail)
         assert not leaks(node, tmp_path / "backup")

@@ -8,7 +8,7 @@ static const char plain[] = "url: http://a", with_token[] = "url: http://a\ntoke
 
 static struct cli_redact site_with(const char *present, bool is_managed)
 {
-    struct cli_redact redact = {.is_active = true, .is_managed = is_managed, .saved = 10};
+    struct cli_redact redact = {.is_active = true, .omits_present = !is_managed, .saved = 10};
     struct document_edit edit = {slice_from_text("webhooks/w"), slice_from_text(present), false};
 
     cr_assert_eq(

@@ -8,6 +8,11 @@ Test(yaml_credential, finds_what_looks_like_a_credential)
     static const char *const texts[] = {
         "token: hush",
         "password: hush",
+        "json: {auth: {user: a, pass: hush}}",
+        "url: http://host/sms?user=a&pwd=hush",
+        "url: http://host/write?p=hush&u=a",
+        "# old token: hush",
+        "url: {secret: a} # http://me:hush@host",
         "headers: {Authorization: Bearer hush, Title: a}",
         "headers: {X-API-KEY: hush}",
         "json: {a: [{routing_key: hush}]}",
@@ -30,6 +35,7 @@ Test(yaml_credential, passes_secrets_templates_and_names)
 {
     static const char *const texts[] = {
         "",
+        "# token: {secret: old}\n# The token is a secret.\nurl: http://host/?top=1 #",
         "token: {secret: x7Kq2ZpL9mW4vB1}",
         "json: {dedup_key: '{{ $fingerprint }}', to: me@example.com}",
         "body: 'key={{ $labels.id }}&token=&a=b'",
