@@ -6,7 +6,7 @@
  *
  * The bytes of a value are those of the run's sealed rows. With few rows for each series and
  * segment, those are mostly overhead that compactions would remove, so the figure of the sizing
- * guide is used instead. A figure that is unknown is NAN.
+ * guide is used instead, except for a replay. A figure that is unknown is NAN.
  *
  * Thread   Any.
  */
@@ -26,6 +26,10 @@ struct capacity {
     bool is_measured; /* Otherwise `value_bytes` is the typical figure. */
     struct capacity_node nodes[ROSTER_NODES_MAX]; /* As in the result's `usage`. */
 };
+
+/** Whether a run stands for a lasting load. One that stored nothing does not, and neither does a
+ * replay at full speed, whose rate is not that of its file. */
+bool capacity_applies(const struct result *result);
 
 struct capacity capacity_of(const struct result *result);
 

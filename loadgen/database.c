@@ -23,6 +23,14 @@ static struct slice text_at(const struct millrace_result *result, size_t row)
                : slice_from_text("");
 }
 
+/* The name without that of a retention policy. */
+static struct slice base_of(struct slice name)
+{
+    const char *slash = memchr(name.data, '/', name.size);
+
+    return (struct slice){name.data, slash != NULL ? (size_t)(slash - name.data) : name.size};
+}
+
 /* ---- Checking ------------------------------------------------------------------------------ */
 
 /* Agents have a table "cpu" too, but not with this tag of the workload tsbs. */
@@ -51,53 +59,48 @@ static bool is_generated(struct millrace *client, struct slice table)
     return false;
 }
 
-static enum err check_tables(const char *nodes, const char *database, bool *ret_is_empty)
+static enum err check_tables(struct millrace *client, const char *database, bool *ret_is_empty)
 {
     struct millrace_result *tables = NULL;
-    struct millrace *client = NULL;
     enum millrace_code got =
-        millrace_open(&(struct millrace_options){.nodes = nodes, .database = database}, &client);
+        millrace_query(client, &(struct millrace_query){.about = "tables"}, &tables);
+    size_t count = got == MILLRACE_OK ? millrace_result_rows(tables) : 0;
     enum err err = ERR_OK;
-    size_t count;
 
-    if (got == MILLRACE_OK)
-        got = millrace_query(client, &(struct millrace_query){.about = "tables"}, &tables);
     if (got != MILLRACE_OK && got != MILLRACE_NOT_FOUND)
         err = err_set(ERR_UNAVAILABLE, "cannot tell whether the database \"%s\" is in use: %s",
                       database, millrace_last_error(client));
-    count = got == MILLRACE_OK ? millrace_result_rows(tables) : 0;
     for (size_t row = 0; row < count && err == ERR_OK; row++) {
         if (!is_generated(client, text_at(tables, row)))
             err = err_set(ERR_INVALID, "the database \"%s\" has the table \"%s\"" REMEDY, database,
                           quote(text_at(tables, row)).text);
     }
     millrace_result_free(tables);
-    if (client != NULL)
-        (void)millrace_close(client);
     if (err == ERR_OK)
         *ret_is_empty = count == 0;
     return err;
 }
 
-enum err database_check(const struct plan *plan, const json_t *status, bool *ret_is_empty)
+enum err database_check(struct millrace *client, const char *name, const json_t *status,
+                        bool *ret_is_empty)
 {
-    struct slice base = {plan->database, strcspn(plan->database, "/")};
-    char name[NAME_SIZE_MAX + 1];
     const json_t *uplink;
-    enum err err = ERR_OK;
+    enum err err;
     size_t at;
 
-    (void)snprintf(name, sizeof name, "%.*s", (int)base.size, base.data);
     json_array_foreach(json_object_get(status, "uplinks"), at, uplink)
     {
         const char *sent = json_string_value(json_object_get(uplink, "database"));
 
-        if (sent != NULL && slice_equal(base, (struct slice){sent, strcspn(sent, "/")}))
-            return err_set(ERR_INVALID, "an uplink sends the database \"%s\"" REMEDY, name);
+        if (sent != NULL &&
+            slice_equal(base_of(slice_from_text(name)), base_of(slice_from_text(sent))))
+            return err_set(ERR_INVALID, "an uplink sends the database \"%s\"" REMEDY, sent);
     }
-    if (plan->database[base.size] != '\0')
-        err = check_tables(plan->nodes, name, &(bool){false});
-    return err == ERR_OK ? check_tables(plan->nodes, plan->database, ret_is_empty) : err;
+    err = check_tables(client, name, ret_is_empty);
+    if (err == ERR_OK && database_measure(client, name).other_rows > 0)
+        return err_set(ERR_INVALID,
+                       "the database \"%s\" has rows in another retention policy" REMEDY, name);
+    return err;
 }
 
 /* ---- Measuring ----------------------------------------------------------------------------- */
@@ -116,22 +119,30 @@ static uint64_t figure_at(const struct millrace_result *result, size_t row, cons
 
 struct database_size database_measure(struct millrace *client, const char *name)
 {
-    struct policy_storage storage;
-    const char *only = storage.text;
+    struct slice base = base_of(slice_from_text(name));
+    char text[NAME_SIZE_MAX + 1];
+    const char *only = text;
     struct millrace_query query = {
         .about = "databases", .fields = &only, .field_count = 1, .timeout_ms = MEASURE_MS};
     struct database_size size = {0};
+    struct policy_storage own;
     struct millrace_result *shards;
 
-    if (client_policy_resolve(client, name, &storage) != ERR_OK ||
+    (void)snprintf(text, sizeof text, "%.*s", (int)base.size, base.data);
+    if (client_policy_resolve(client, name, &own) != ERR_OK ||
         millrace_query(client, &query, &shards) != MILLRACE_OK)
         return size;
     for (size_t row = 0; row < millrace_result_rows(shards); row++) {
-        if (!slice_is(text_at(shards, row), only))
-            continue;
-        size.sealed_rows += figure_at(shards, row, "rows") - figure_at(shards, row, "head_rows");
-        size.bytes += figure_at(shards, row, "bytes");
-        size.runs += figure_at(shards, row, "series") * figure_at(shards, row, "segments");
+        struct slice storage = text_at(shards, row);
+        uint64_t rows = figure_at(shards, row, "rows");
+
+        if (slice_is(storage, own.text)) {
+            size.sealed_rows += rows - figure_at(shards, row, "head_rows");
+            size.bytes += figure_at(shards, row, "bytes");
+            size.runs += figure_at(shards, row, "series") * figure_at(shards, row, "segments");
+        } else if (slice_equal(base_of(storage), base) && !slice_contains(storage, "/_rejected")) {
+            size.other_rows += rows;
+        }
     }
     millrace_result_free(shards);
     return size;

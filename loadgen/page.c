@@ -514,16 +514,17 @@ static void write_nodes(FILE *out, const struct result *result)
         chart_label(out, color_of(n), node->name);
         write_cell(out, needs->peak_memory_bytes / (double)MIB, "MiB");
         write_cell(out, needs->cores, "");
-        write_cell(out, needs->written_bytes_per_day, "");
-        write_cell(out, needs->disk_bytes, "");
+        write_cell(out, capacity_applies(result) ? needs->written_bytes_per_day : NAN, "");
+        write_cell(out, capacity_applies(result) ? needs->disk_bytes : NAN, "");
         write_cell(out, has_responded ? (double)node->workers : NAN, "");
         fputs("<td>", out);
         html_text(out, has_responded ? node->version : "no answer");
         fputs("<td>", out);
         html_text(out, node->address);
     }
-    fprintf(out, "</table></div><p>A value takes %.2f bytes, %s.</p></section>\n",
-            capacity.value_bytes, capacity_source(&capacity));
+    fputs("</table></div><p>Bytes a value: ", out);
+    html_number(out, capacity.value_bytes);
+    fprintf(out, ", %s.</p></section>\n", capacity_source(&capacity));
 }
 
 static void write_errors(FILE *out, const struct result *result)

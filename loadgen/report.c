@@ -165,8 +165,11 @@ static void print_capacity(const struct result *result)
 {
     struct capacity capacity = capacity_of(result);
 
-    printf("  stored        %.2f bytes a value, %s\n", capacity.value_bytes,
-           capacity_source(&capacity));
+    if (isnan(capacity.value_bytes))
+        printf("  stored        unknown, %s\n", capacity_source(&capacity));
+    else
+        printf("  stored        %.2f bytes a value, %s\n", capacity.value_bytes,
+               capacity_source(&capacity));
     for (uint32_t n = 0; n < result->usage.node_count; n++) {
         const struct capacity_node *node = &capacity.nodes[n];
 
@@ -178,6 +181,10 @@ static void print_capacity(const struct result *result)
         printf("peak memory %.0f MiB, %.2f cores, writes ", node->peak_memory_bytes / (1 << 20),
                node->cores);
         print_bytes(node->written_bytes_per_day);
+        if (isnan(node->disk_bytes)) {
+            puts(" a day");
+            continue;
+        }
         printf(" a day, stores ");
         print_bytes(node->disk_bytes);
         printf(" in %s\n", result->plan.retention);
@@ -212,8 +219,10 @@ static void print_summary(const struct result *result, const struct search *sear
         printf("  highest rate  none that was tried keeps a P99 of %g ms\n", result->plan.p99_ms);
     if (result->plan.benchmark)
         print_transactions(tally);
-    if (result->usage.node_count > 0)
+    if (capacity_applies(result))
         print_capacity(result);
+    else if (result->plan.replay != NULL && result->plan.rate == 0)
+        puts("  sizing        give a replay the --rate of its file to see what each node needs");
 }
 
 /* ---- JSON ---------------------------------------------------------------------------------- */
@@ -300,9 +309,9 @@ static json_t *capacity_json(const struct result *result)
                              figure_json(node->written_bytes_per_day), "disk_bytes",
                              figure_json(node->disk_bytes)));
     }
-    return json_pack("{s:f, s:f, s:b, s:o}", "retention_s", result->plan.retention_s,
-                     "bytes_per_value", capacity.value_bytes, "bytes_per_value_measured",
-                     capacity.is_measured, "nodes", nodes);
+    return json_pack("{s:f, s:o, s:b, s:o}", "retention_s", result->plan.retention_s,
+                     "bytes_per_value", figure_json(capacity.value_bytes),
+                     "bytes_per_value_measured", capacity.is_measured, "nodes", nodes);
 }
 
 /* Add the members that only some runs have. */
@@ -345,7 +354,7 @@ static void add_optional(json_t *root, const struct result *result, const struct
     if (plan->workload == WORKLOAD_REPLAY)
         (void)json_object_set_new(root, "replay_bytes_left",
                                   json_integer((json_int_t)result->replay_left));
-    if (result->usage.node_count > 0)
+    if (capacity_applies(result))
         (void)json_object_set_new(root, "capacity", capacity_json(result));
 }
 

@@ -235,6 +235,15 @@ static enum err put_database(struct columns *columns, struct slice name,
     return err;
 }
 
+/* The storage name of a retention policy is "database/policy". */
+static bool is_within(struct slice storage, const char *database)
+{
+    size_t size = strlen(database);
+
+    return slice_starts_with(storage, database) &&
+           (storage.size == size || storage.data[size] == '/');
+}
+
 static enum err put_databases(const struct databases *databases, const char *only, bool with_audit,
                               scan_batch_cb take, void *arg)
 {
@@ -243,7 +252,7 @@ static enum err put_databases(const struct databases *databases, const char *onl
 
     for (uint32_t i = 0; i < databases->map.count && err == ERR_OK; i++) {
         if (databases->map.names[i].size > 0 &&
-            (only == NULL || slice_is(databases->map.names[i], only)) &&
+            (only == NULL || is_within(databases->map.names[i], only)) &&
             (with_audit || !audit_key_is_storage(databases->map.names[i])))
             err = put_database(&columns, databases->map.names[i], &databases->figures[i]);
     }

@@ -23,7 +23,7 @@
 #include "storage/scan/scan.h"
 
 /**
- * only        the storage name of the one database to list; NULL: all
+ * only        the one database to list, with its retention policies; NULL: all
  * with_audit  also list the databases that have the storage name of the audit trail
  * Errors      ERR_CORRUPT, ERR_NO_MEMORY, ERR_CANCELED, ERR_TIMEOUT; those of `batch`
  */

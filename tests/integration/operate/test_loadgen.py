@@ -98,7 +98,7 @@ def test_the_benchmark_reports_transactions_beside_the_target(site, tmp_path, pr
     assert result["errors"] == {} and 0 < result["messages"]["acknowledged"] == result["verify"]["read"] <= 6000
     assert result["target_rows_per_s"] == 1_200_000 and result["latency_us"]["p50"] > 0
     assert f"slowest second {result['slowest_second_rows_per_s']:.0f} rows/s, longest wait" in text
-    assert text.endswith("transactions  0.00 million a second, 0 % of the target of 1.2 million\n")
+    assert "transactions  0.00 million a second, 0 % of the target of 1.2 million\n  stored  " in text
 
 
 @pytest.mark.parametrize("protocol", ["messages", "mqtt", "library-messages"])
@@ -204,7 +204,9 @@ def test_no_protocol_writes_into_a_database_that_is_in_use(make_cluster):
 
     for protocol in "native", "http", "messages", "mqtt", "library-messages":
         assert 'the database "plant" has the table "cpu"' in load(protocol, "--db", "plant", code=3)
-    assert "has the table" in load("http", "--db", "plant/other", code=3)
+    assert "another retention policy" in load("http", "--db", "plant/other", code=3)
+    Load("--target", f"127.0.0.1:{node.native + 4}", "--protocol", "mqtt", "--rate", "100", "--duration", "0.1",
+         is_guarded=True).output()
     assert 'must contain "load"' in load("mqtt", "--db", "other", code=3)
     for workload in "tsbs", "devices":
         assert "lost 0, doubled 0" in load("mqtt", "--workload", workload)

@@ -26,5 +26,7 @@ Test(capacity, follows_from_the_rate_the_sealed_rows_and_the_share_of_a_node)
 
     result.size.runs = 21;
     capacity = capacity_of(&result);
-    cr_assert(!capacity.is_measured && capacity.value_bytes > 4);
+    cr_assert(!capacity.is_measured && capacity.value_bytes > 4 && capacity_applies(&result));
+    result.plan.replay = "file";
+    cr_assert(isnan(capacity_of(&result).nodes[0].disk_bytes) && !capacity_applies(&result));
 }

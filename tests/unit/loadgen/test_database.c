@@ -11,8 +11,7 @@ Test(database, any_policy_of_a_database_that_an_uplink_sends_is_refused)
     static const char *const names[] = {"a", "a/load", "b", "b/c"};
 
     for (size_t i = 0; i < sizeof names / sizeof *names; i++) {
-        cr_assert_eq(database_check(&(struct plan){.database = names[i]}, status, &(bool){false}),
-                     ERR_INVALID);
+        cr_assert_eq(database_check(NULL, names[i], status, &(bool){false}), ERR_INVALID);
         cr_assert_not_null(strstr(err_detail(), "an uplink sends"));
     }
     json_decref(status);
