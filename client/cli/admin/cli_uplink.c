@@ -109,6 +109,24 @@ enum err cli_uplink_list(struct millrace *m, struct slice storage, json_t **ret_
     return ERR_OK;
 }
 
+/* The problem stays listed for a moment after its acknowledgment. */
+bool cli_uplink_is_withheld(struct millrace *m)
+{
+    json_t *node = NULL, *problem;
+    bool is_withheld = false;
+    size_t at;
+
+    if (cli_uplink_stored_site(m, &node) != ERR_OK)
+        return false;
+    json_array_foreach(json_object_get(node, "problems"), at, problem)
+    {
+        is_withheld |= strcmp(cli_json_string(problem, "subject"), RESTORE_RECORD_SUBJECT) == 0 &&
+                       !cli_json_flag(problem, "acknowledged");
+    }
+    json_decref(node);
+    return is_withheld;
+}
+
 /* The status of the uplinks that the command names. If it names none, also that of the sources. */
 static enum err find(const struct command *command, json_t **ret_uplinks, json_t **ret_sources)
 {
@@ -170,12 +188,14 @@ static void note_gap(struct cli_table *table, const json_t *gap, const char *wha
                    cli_json_integer(gap, "count"), first, last, more[0] != '\0' ? ": " : "", more);
 }
 
-static void put_notes(struct cli_table *table, const json_t *uplink)
+static void put_notes(struct cli_table *table, const json_t *uplink, bool is_withheld)
 {
     const json_t *expires = json_object_get(uplink, "expires_s");
     int64_t expires_s = json_integer_value(expires);
 
-    if (cli_json_string(uplink, "sender")[0] == '\0' && cli_json_flag(uplink, "stored"))
+    if (is_withheld)
+        cli_table_note(table, "  it waits: " RESTORE_RECORD_REFUSAL "\n");
+    else if (cli_json_string(uplink, "sender")[0] == '\0' && cli_json_flag(uplink, "stored"))
         cli_table_note(
             table, "  no gateway is sending: start millrace-gateway and read its log, or "
                    "run millrace uplink remove if the uplink is no longer needed. After a restore, "
@@ -210,7 +230,7 @@ static void put_notes(struct cli_table *table, const json_t *uplink)
         cli_table_note(table, "  %s\n", cli_json_string(uplink, "notice"));
 }
 
-static void put_row(struct cli_table *table, const json_t *uplink)
+static void put_row(struct cli_table *table, const json_t *uplink, bool is_withheld)
 {
     const char *sender = cli_json_string(uplink, "sender");
     char size[CLI_SIZE_SIZE];
@@ -226,7 +246,7 @@ static void put_row(struct cli_table *table, const json_t *uplink)
     cli_table_cell(table, "%s", size);
     put_duration(table, json_object_get(uplink, "expires_s"));
     cli_table_cell(table, "%" PRId64, cli_json_integer(uplink, "deletes_waiting"));
-    put_notes(table, uplink);
+    put_notes(table, uplink, is_withheld);
 }
 
 /* A drop removes the marks of an uplink, so only the node remembers what it had not sent. */
@@ -285,9 +305,11 @@ static int status(const struct command *command, json_t *uplinks, json_t *source
     } else if (json_array_size(uplinks) + json_array_size(sources) == 0) {
         puts("no uplinks: none has been started in millrace-gateway");
     } else if (json_array_size(uplinks) > 0) {
+        bool is_withheld = cli_uplink_is_withheld(command->m);
+
         cli_table_init(&table, columns, sizeof columns / sizeof *columns);
         for (size_t i = 0; i < json_array_size(uplinks); i++)
-            put_row(&table, json_array_get(uplinks, i));
+            put_row(&table, json_array_get(uplinks, i), is_withheld);
         if (!cli_table_print(&table))
             return cli_error("uplink", CLI_FAILED, "out of memory");
         if (json_array_size(sources) > 0)

@@ -7,6 +7,7 @@
 #include <jansson.h>
 
 #include "client/common/protocol/registry_wire.h"
+#include "client/common/protocol/restore_record.h"
 #include "client/millrace.h"
 #include "storage/block/mark.h"
 
@@ -19,6 +20,9 @@ int cli_uplink_invite(int argc, char **argv);
 /** The uplinks that have marks in a database, or in any if `storage` is empty, as a JSON array
  * (mark_status.h) that the caller owns. Errors: the site's. */
 MUST_CHECK enum err cli_uplink_list(struct millrace *m, struct slice storage, json_t **ret_uplinks);
+
+/** Whether the site reports that it is unconfirmed (restore_record.h), and so runs no uplink. */
+bool cli_uplink_is_withheld(struct millrace *m);
 
 /** Have the uplink send [from_ns, to_ns) again. After an error, only some shards may do so. */
 MUST_CHECK enum err cli_uplink_rewind(struct millrace *m, struct mark_key key, int64_t from_ns,

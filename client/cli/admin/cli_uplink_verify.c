@@ -567,9 +567,11 @@ static int run(struct verification *v)
                          v->config.target.name);
     (void)signal(SIGPIPE, SIG_IGN);
     v->connect.database = v->config.target.database;
-    if (target_site_new(&v->config.target, &v->verify.target) != ERR_OK)
-        return fail(v, ERR_INVALID);
     code = cli_open("uplink", &v->connect, &v->verify.m);
+    if (code == CLI_OK && cli_uplink_is_withheld(v->verify.m))
+        code = cli_error("uplink", CLI_FAILED, RESTORE_RECORD_REFUSAL);
+    if (code == CLI_OK && target_site_new(&v->config.target, &v->verify.target) != ERR_OK)
+        code = fail(v, ERR_INVALID);
     if (code == CLI_OK)
         code = compare(v);
     for (uint32_t i = 0; i < v->found_count; i++)

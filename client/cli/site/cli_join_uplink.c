@@ -12,7 +12,6 @@
 #include "client/cli/site/cli_private_file.h"
 #include "client/common/net/site_ca.h"
 #include "client/common/net/token.h"
-#include "client/common/protocol/restore_record.h"
 #include "client/common/uplink/uplink_document.h"
 #include "client/common/yaml/yaml_flow.h"
 #include "client/lib/client_config.h"
@@ -130,19 +129,12 @@ static enum err check_site(struct joiner *joiner)
     enum err err = cli_uplink_stored_site(joiner->m, &status);
     uint64_t id = strtoull(cli_json_string(json_object_get(status, "site"), "site_id"), NULL, 16);
     bool is_managed = cli_json_flag(json_object_get(status, "tls"), "managed");
-    const json_t *problems = json_object_get(status, "problems");
 
-    /* Redeeming the invitation would revoke the token of the original site. */
-    for (size_t at = 0; at < json_array_size(problems); at++) {
-        const json_t *problem = json_array_get(problems, at);
-
-        if (strcmp(cli_json_string(problem, "subject"), RESTORE_RECORD_SUBJECT) == 0 &&
-            !cli_json_flag(problem, "acknowledged"))
-            err = err_set(ERR_INVALID, RESTORE_RECORD_REFUSAL);
-    }
     json_decref(status);
     if (err != ERR_OK)
         return err;
+    if (cli_uplink_is_withheld(joiner->m)) /* The center would revoke the original's token. */
+        return err_set(ERR_INVALID, RESTORE_RECORD_REFUSAL);
     if (id == joiner->token->site.id)
         return err_set(ERR_INVALID, "this site is the center that made the token; run the command "
                                     "at the site that is to send");

@@ -44,6 +44,15 @@ void mqtt_flows_broker(const struct mqtt_subscriber_status *status, bool has_oth
         return;
     }
     flow_set_text(flow->warning, "%s", status->warning);
+    if (status->is_contested) {
+        flow->state = FLOW_FAILING;
+        flow_set_text(flow->cause,
+                      "the broker keeps closing the connection, as when another client "
+                      "has the same client_id and gets some of the messages");
+        flow_set_text(flow->remedy, "Stop that client, which may be the original or a copy of this "
+                                    "site, and export from it the rows that it has taken.");
+        return;
+    }
     if (status->is_subscribed)
         return;
     flow_set_text(flow->cause, "%s",

@@ -81,6 +81,9 @@ void mqtt_record_inherit(const struct worker *worker, const struct options_broke
 bool mqtt_record_commit(struct mqtt_record *record, const struct worker *worker,
                         const struct options_broker *broker);
 
+/** Propose the document of mqtt_client_ids_assign(), if any. Call this until that has changed. */
+void mqtt_record_store_ids(const struct worker *worker, const struct bytes *ids);
+
 /** With over MQTT_RECORD_KEPT records, drop the oldest one whose broker is not in `options`. */
 void mqtt_record_prune(const struct worker *worker, const struct options_mqtt *options);
 

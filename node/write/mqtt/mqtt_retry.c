@@ -27,12 +27,20 @@ bool mqtt_retry_after(struct mqtt_retry *retry, enum mqtt_retry_end end, uint64_
         retry->version = MQTT_V5;
     if (was_accepted && now_ms >= retry->accepted_ms + MQTT_RETRY_STABLE_MS)
         retry->pause_ms = MQTT_RETRY_PAUSE_MS_MIN;
+    if (!was_accepted || now_ms >= retry->accepted_ms + MQTT_RETRY_STABLE_MS)
+        retry->closes = 0;
     if (end == MQTT_RETRY_TAKEN_OVER && retry->pause_ms < TAKEN_OVER_PAUSE_MS)
         retry->pause_ms = TAKEN_OVER_PAUSE_MS;
     retry->next_ms = now_ms + retry->pause_ms;
     retry->pause_ms =
         (uint32_t)backoff_next(retry->pause_ms, MQTT_RETRY_PAUSE_MS_MIN, MQTT_RETRY_PAUSE_MS_MAX);
     return true;
+}
+
+bool mqtt_retry_is_contested(const struct mqtt_retry *retry, uint64_t now_ms)
+{
+    return retry->closes >= MQTT_RETRY_CLOSES_MIN &&
+           now_ms < retry->accepted_ms + MQTT_RETRY_STABLE_MS;
 }
 
 bool mqtt_retry_gives_up(const struct mqtt_retry *retry, uint64_t left_ms, uint64_t now_ms)

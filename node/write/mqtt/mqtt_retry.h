@@ -7,6 +7,9 @@
  *           next CONNECT is one of 3.1.1, without a pause.
  * HANDOVER  A node gives up after MQTT_RETRY_ABSENT_MS without the broker, unless it has handed
  *           over within the last MQTT_RETRY_STAY_MS.
+ * CONTEST   Two clients with one identifier take the session from each other, and each gets some of
+ *           the messages. Few brokers give that reason. So it is assumed once a broker has closed
+ *           MQTT_RETRY_CLOSES_MIN short connections, and has accepted every attempt in between.
  * REBIRTH   Some brokers close the connection if a client publishes without permission. Each new
  *           one would request a Sparkplug rebirth at once, and no other topic would get through.
  *           So the requests pause. Every further close costs the births of all edge nodes, so it
@@ -22,6 +25,7 @@ enum {
     MQTT_RETRY_PAUSE_MS_MIN = 100,
     MQTT_RETRY_PAUSE_MS_MAX = 5000,
     MQTT_RETRY_STABLE_MS = 30000,
+    MQTT_RETRY_CLOSES_MIN = 5,
     MQTT_RETRY_ABSENT_MS = 30000,
     MQTT_RETRY_STAY_MS = 300000,
     MQTT_RETRY_SUSPECT_MS = 3000, /* A close this soon after a request may be its result. */
@@ -44,6 +48,7 @@ struct mqtt_retry {
     uint32_t pause_ms;         /* After the next failure. */
     uint64_t accepted_ms;      /* Set by the user: when the last connection was accepted. */
     uint64_t heard_ms;         /* Set by the user: when an accepted connection was last alive. */
+    uint32_t closes; /* Incremented by the user before mqtt_retry_after(), if the broker closed. */
 };
 
 /** This node has become the subscriber: connect at once. */
@@ -51,6 +56,9 @@ void mqtt_retry_init(struct mqtt_retry *retry, uint64_t now_ms);
 
 /** Plan the next attempt. False: that is only the change to 3.1.1, and no failure to report. */
 bool mqtt_retry_after(struct mqtt_retry *retry, enum mqtt_retry_end end, uint64_t now_ms);
+
+/** Whether another client seems to use the identifier. That ends with a connection that lasts. */
+bool mqtt_retry_is_contested(const struct mqtt_retry *retry, uint64_t now_ms);
 
 /** Whether another node should try. `left_ms`: when this one last handed over; 0: it never has. */
 bool mqtt_retry_gives_up(const struct mqtt_retry *retry, uint64_t left_ms, uint64_t now_ms);

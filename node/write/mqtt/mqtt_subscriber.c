@@ -4,7 +4,6 @@
 
 #include "client/common/net/connect_limits.h"
 #include "client/common/net/resolve.h"
-#include "client/common/protocol/level.h"
 #include "client/common/protocol/restore_record.h"
 #include "node/cluster/meta/meta_service.h"
 #include "node/cluster/replica/replica.h"
@@ -174,6 +173,9 @@ static void attempt_ended(struct broker *broker, const char *why)
 
     if (broker->state.now == CONNECTED)
         broker->status.since_ms = now_ms;
+    if (broker->state.now == CONNECTED && broker->session.reason == MQTT_SUCCESS &&
+        (broker->session.peer_is_done || broker->end == MQTT_RETRY_TAKEN_OVER))
+        broker->retry.closes++;
     sm_move(&broker->state, WAITING);
     if (broker->is_leaving || !should_subscribe(broker->worker)) {
         mqtt_retry_init(&broker->retry, now_ms);
@@ -731,6 +733,7 @@ static void publish(struct broker *broker, uint32_t at, bool is_active)
     status->is_connected = is_active && broker->state.now == CONNECTED &&
                            broker->session.state.now == MQTT_SESSION_OPEN;
     status->is_subscribed = status->is_connected && mqtt_subscriptions_are_complete(subscriptions);
+    status->is_contested = is_active && mqtt_retry_is_contested(&broker->retry, now_ms);
     status->has_subscribed |= status->is_subscribed;
     /* If a pause began during this tick, the session is still open, and was last heard before. */
     if ((status->is_subscribed ||
@@ -903,24 +906,6 @@ static void prune_records(struct subscriber *subscriber, bool is_active, uint64_
     subscriber->prune_ms = is_active ? now_ms + PRUNE_MS : 0;
 }
 
-/* Until this has succeeded, each node assigns the same identifiers from the old document. A node of
- * 0.14.0 would not, so nothing is stored while one may lead. */
-static void store_ids(struct subscriber *subscriber)
-{
-    const struct document_edit edit = {.name = slice_from_text(RESTORE_RECORD_CLIENT_IDS),
-                                       .body = bytes_text(&subscriber->ids)};
-    struct node *node = subscriber->worker->node;
-    enum err err;
-
-    if (edit.body.size == 0 || subscriber->ids.failed || node_level(node) < LEVEL_COMMANDS)
-        return;
-    err = meta_service_commit(node->meta, &(struct meta_change){.edits = &edit, .edit_count = 1},
-                              NULL);
-    if (err != ERR_OK && err != ERR_BUSY && err != ERR_NOT_LEADER)
-        log_every(LOG_AGAIN_MS, LOG_WARN, "mqtt: the client identifiers were not stored: %s",
-                  err_detail());
-}
-
 static void tick(struct part *part, uint64_t now_ms)
 {
     struct subscriber *subscriber = CONTAINER_OF(part, struct subscriber, part);
@@ -936,7 +921,7 @@ static void tick(struct part *part, uint64_t now_ms)
                              follow_settings(subscriber));
     end_retired(subscriber, now_ms);
     if (is_active)
-        store_ids(subscriber);
+        mqtt_record_store_ids(worker, &subscriber->ids);
     prune_records(subscriber, is_active, now_ms);
     for (uint32_t i = 0; i < subscriber->count; i++) {
         struct broker *broker = subscriber->brokers[i];

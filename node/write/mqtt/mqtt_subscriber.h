@@ -40,6 +40,7 @@ struct mqtt_subscriber_status {
     bool is_active;     /* This node is the subscriber. */
     bool is_connected;  /* The broker has accepted the connection. */
     bool is_subscribed; /* It has also granted all topics. */
+    bool is_contested;  /* As mqtt_retry_is_contested(). */
     uint8_t version;    /* enum mqtt_version, while it is connected. */
     uint64_t since_ms;  /* When `is_active` or `is_connected` last changed (worker_now_ms()). */
     uint64_t messages;  /* Those that have arrived. */

@@ -124,6 +124,10 @@ def test_the_identifier_of_the_previous_release_survives_an_upgrade_and_a_restor
     confirm_restore(node)
     wait_liters(node, range(5))
 
+    original.start()
+    for each in node, original.nodes[0]:
+        assert wait_problem(each, "flow_stopped", "the same client_id")["severity"] == "critical"
+
 
 def test_alerts_wait_for_the_confirmation_and_a_restart_is_none(make_cluster, tmp_path):
     with Hook() as hook, Receiver() as alertmanager:
@@ -172,6 +176,8 @@ def test_a_gateway_of_the_copy_neither_sends_nor_polls(make_cluster, tmp_path):
             poller.wait_said(WAITS)
             assert [problem["subject"] for problem in listed(node)[1] if problem["severity"] == "critical"] == [
                 "restored site"]
+            assert WAITS in node.run("uplink", "status").stdout
+            assert WAITS in node.run("uplink", "verify", "hq", "--config", sender.path).stderr
             assert devices.requests() == [] and center.rows_of(site.name) == ["pump v=1 1"]
             assert [source["state"] for source in center.sources()] == [source["state"] for source in sources]
 

@@ -276,6 +276,7 @@ def test_an_uplink_that_stopped_within_a_pass_sends_the_rest(make_cluster, tmp_p
     assert node.stop() == 0
     must(restore([tmp_path / "backup"], renamed(site.cluster, 4).nodes[0].dir, 4))
     site.start()
+    confirm_restore(node)
     with site.gateway(every="5s"):  # On a busy machine, five rounds a second leave little time for these pages.
         site.wait_equal()
         assert not site.wait_sent()["refused"]

@@ -92,3 +92,25 @@ Test(mqtt_retry, rebirth_requests_pause_ever_longer_if_the_broker_closes_after_t
         cr_assert_not(closes(&rebirth, MQTT_RETRY_SUSPECT_MS, false));
     }
 }
+
+static bool is_contested_after(uint32_t closes)
+{
+    while (closes-- > 0) {
+        retry.accepted_ms = now_ms;
+        retry.closes++;
+        (void)fail(MQTT_RETRY_LOST);
+    }
+    return mqtt_retry_is_contested(&retry, now_ms);
+}
+
+Test(mqtt_retry, only_short_connections_without_a_failed_attempt_make_a_contest)
+{
+    cr_assert_not(is_contested_after(MQTT_RETRY_CLOSES_MIN - 1));
+    (void)fail(MQTT_RETRY_UNREACHED);
+    cr_assert_not(is_contested_after(MQTT_RETRY_CLOSES_MIN - 1));
+    cr_assert(is_contested_after(1));
+    now_ms += MQTT_RETRY_STABLE_MS;
+    cr_assert_not(is_contested_after(0));
+    (void)fail(MQTT_RETRY_LOST);
+    cr_assert_not(is_contested_after(1));
+}
