@@ -82,7 +82,8 @@ static const char *object_to_foreign_page(const struct http_conn *conn)
     if ((conn->request.from_page && (cors->is_mixed || cors->host[0] == '\0')) ||
         (cors->is_cross_site && !cors->is_document))
         return "a node without authentication refuses requests from other web pages: set "
-               "access.required, and give the page a token";
+               "access.required, and give the page a token; a proxy must pass on Host with its "
+               "port";
     if (cors->has_host && is_browser(&conn->request) && conn->conn.tls == NULL &&
         !is_safe_host(cors->host, conn->server->options.browser_names))
         return "a node without authentication refuses browsers that use a public DNS name: open "
