@@ -8,13 +8,14 @@ from harness import BIN, cannot_run, millrace, mosquitto, mqtt, must, releases, 
 from harness.modbus import Devices, Gateway
 from harness.mosquitto import Mosquitto, brokers_of, wait_subscriber
 from harness.problems import confirm_restore, listed, wait_healthy, wait_problem
-from harness.rules import Receiver, active
+from harness.rules import Receiver, active, seconds
 from harness.uplink import Center, Site
 from harness.webhooks import Hook, counts, put
 
 SMALL = {"shards": 1, "workers": 1}
 PAST = int(time.time()) - 86400
-RULES = "groups: [{name: ovens, interval: 100ms, rules: [{alert: Hot, expr: oven_temp > 250}]}]"
+RULES = {"groups": [{"name": "ovens", "database": "default", "interval": "100ms", "rules": [
+    {"alert": "Hot", "alarm": {"table": "oven", "field": "temp", "above": 250}}]}]}
 WAITS = "no admin has confirmed"
 
 
@@ -135,26 +136,31 @@ def test_alerts_wait_for_the_confirmation_and_a_restart_is_none(make_cluster, tm
         put(original, "rules/ovens.yml", RULES)
         put(original, "webhooks/phone", {"url": hook.url})
         must(original.run("config", "set", f"alertmanager.urls={alertmanager.url}"))
+        alertmanager.status = 503
+        original.write("/write", "oven,id=early temp=300")
+        wait_until(lambda: hook.told("early") and counts(original, "phone")["waiting"] == 0, original.tail)
         backup = back_up(original, tmp_path / "monday")
         assert original.stop() == 0
+        alertmanager.status, before = 200, (len(hook.accepted), alertmanager.seen)
 
         copy = restored(make_cluster, [backup])
         node = copy.nodes[0]
         node.write("/write", "oven,id=brief temp=300\noven,id=lasting temp=300")
-        wait_until(lambda: len(active(node, "Hot")) == 2, node.tail)
-        node.write("/write", "oven,id=brief temp=20")
-        wait_until(lambda: len(active(node, "Hot")) == 1 and counts(node, "phone")["waiting"] >= 3, node.tail)
+        wait_until(lambda: len(active(node, "Hot")) == 3, node.tail)
+        node.write("/write", "oven,id=brief temp=20\noven,id=early temp=20")
+        wait_until(lambda: len(active(node, "Hot")) == 1 and counts(node, "phone")["waiting"] >= 4, node.tail)
         assert node.stop() == 0
         copy.start()
         wait_unconfirmed(node)
         wait_until(lambda: len(active(node, "Hot")) == 1, node.tail)
         assert WAITS in node.run("webhook", "test", "phone").stderr
-        assert (hook.accepted, alertmanager.seen) == ([], 0)
+        assert (len(hook.accepted), alertmanager.seen) == before
 
         confirm_restore(node)
         wait_until(lambda: (hook.told("brief"), hook.told("lasting")) == (["firing", "resolved"], ["firing"]),
                    hook.messages)
-        wait_until(lambda: "lasting" in (alert["labels"]["id"] for alert in alertmanager.alerts("Hot")), node.tail)
+        wait_until(lambda: {alert["labels"]["id"] for alert in alertmanager.alerts("Hot")
+                            if seconds(alert["endsAt"]) > time.time()} == {"early", "brief", "lasting"}, node.tail)
 
 
 def test_a_gateway_of_the_copy_neither_sends_nor_polls(make_cluster, tmp_path):
