@@ -167,7 +167,7 @@ class Fleet:
     def confirm_restore(self, host: str) -> bool:
         """Confirm a restored site by hand. False: it did not wait for that."""
         socket = "/run/millrace/admin.sock"
-        status = json.loads(self.lab.ssh(host, f"sudo millrace node status --json --socket {socket} || true"))
+        status = json.loads(self.lab.ssh(host, f"sudo millrace status --json --node {socket} || true"))
         ids = [problem["id"] for problem in status["problems"] if problem["subject"] == "restored site"
                and not problem["acknowledged"]]
         for each in ids:

@@ -475,9 +475,9 @@ class ManagedRestore(Restore):
         self.cancel()
 
 
-def node_status(socket: str) -> dict[str, Any]:
+def site_status(socket: str) -> dict[str, Any]:
     """Empty if no node responds."""
-    done = subprocess.run(["millrace", "node", "status", "--json", "--socket", socket], capture_output=True, text=True,
+    done = subprocess.run(["millrace", "status", "--json", "--node", socket], capture_output=True, text=True,
                           check=False) if os.path.exists(socket) else None
     return dict(json.loads(done.stdout)) if done and done.stdout else {}
 
@@ -487,19 +487,24 @@ def unconfirmed(status: dict[str, Any]) -> list[str]:
             if problem["subject"] == "restored site" and not problem["acknowledged"]]
 
 
+def running_id(status: dict[str, Any]) -> str:
+    return next((str(node["site"]["site_id"]) for node in status["nodes"] if node.get("site")), "")
+
+
 def identify(socket: str = SOCKET) -> str:
-    """A site keeps its ID in a restore. A node that is not ready may not know yet that its site is a copy."""
-    status = node_status(socket)
-    return str((status.get("site") or {}).get("site_id", "")) if status.get("ready") and not unconfirmed(status) else ""
+    """A site keeps its ID in a restore. Without a node that is ready, it may not know yet that it is a copy."""
+    status = site_status(socket)
+    is_ready = any(node["ready"] for node in status.get("nodes", []))
+    return running_id(status) if is_ready and not unconfirmed(status) else ""
 
 
 def confirm(original: list[str], socket: str = SOCKET) -> list[str]:
     """Returns the warnings. A node looks for problems once a second, and the one of a repeated run may be gone."""
     deadline = time.monotonic() + LISTED_SECONDS_MAX
-    while not unconfirmed(status := node_status(socket)) and time.monotonic() < deadline:
+    while not unconfirmed(status := site_status(socket)) and time.monotonic() < deadline:
         time.sleep(0.2)
     for problem in unconfirmed(status):
-        if (status.get("site") or {}).get("site_id") not in filter(None, original):
+        if running_id(status) not in filter(None, original):
             return ["The restored site contacts no broker, webhook, Alertmanager, center or device, since this run has "
                     "not stopped the original. If it replaces that site, and is no rehearsal, run "
                     f"'sudo millrace acknowledge {problem}' on one of its hosts."]
