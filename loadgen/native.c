@@ -192,6 +192,6 @@ void native_writer(struct run_writer *writer)
         writer->ended_ns = clk_now_ns();
         (void)millrace_close(native->client);
     }
-    free(native->series);
+    huge_free(native->series, size);
     free(native);
 }

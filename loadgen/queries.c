@@ -10,6 +10,7 @@
 #include "storage/base/clk.h"
 #include "storage/base/integers.h"
 #include "storage/base/rand.h"
+#include "storage/base/thread.h"
 
 #define NAP_NS     (10 * NS_PER_MS)
 #define OVERDUE_NS NS_PER_S
@@ -160,6 +161,7 @@ static void *reader_main(void *arg)
     struct query_reader *reader = arg;
     struct queries *queries = reader->queries;
 
+    thread_begin("reader");
     (void)pthread_mutex_lock(&queries->run->gate);
     (void)pthread_mutex_unlock(&queries->run->gate);
     while (acknowledged_rows(queries->run) == 0) {

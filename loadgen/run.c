@@ -10,6 +10,7 @@
 #include "loadgen/usage.h"
 #include "storage/base/clk.h"
 #include "storage/base/integers.h"
+#include "storage/base/thread.h"
 
 /* The longest sleep: so soon a thread sees that the run is over. */
 enum { NAP_NS = 50000000 };
@@ -260,6 +261,7 @@ static void *writer_main(void *arg)
         library_messages_writer, http_writer};
     struct run_writer *writer = arg;
 
+    thread_begin("writer");
     by_protocol[writer->run->plan.protocol](writer);
     end_writer(writer);
     return NULL;

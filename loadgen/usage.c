@@ -13,6 +13,7 @@
 #include "loadgen/run.h"
 #include "storage/base/clk.h"
 #include "storage/base/ram.h"
+#include "storage/base/thread.h"
 
 enum { NAP_US = 50000 };
 
@@ -144,6 +145,7 @@ static void *usage_main(void *arg)
 {
     struct usage *usage = arg;
 
+    thread_begin("usage");
     take_sample(usage);
     do {
         double last_s = usage->samples[usage->count - 1].at_s;

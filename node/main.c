@@ -37,9 +37,9 @@
 enum { EXIT_USAGE = 2, EXIT_RESTART = 3, EXIT_NEVER = 4, SETS_MAX = 64 };
 
 /* Read by jemalloc. A thread of its own returns unused memory to the system, even while the program
- * allocates nothing. */
+ * allocates nothing. Only huge_alloc() gets huge pages, whatever the kernel's setting. */
 extern const char *malloc_conf;
-const char *malloc_conf = "background_thread:true,max_background_threads:1";
+const char *malloc_conf = "background_thread:true,max_background_threads:1,thp:never";
 
 static const char usage[] =
     "millraced " MILLRACE_VERSION_TEXT ": run one node of a Millrace site\n"
@@ -301,9 +301,11 @@ int main(int argc, char **argv)
     static struct options options;
     struct arguments arguments = {0};
     struct service *service;
-    int code = parse(argc, argv, &arguments);
     enum err err;
+    int code;
 
+    memory_watch_avoid_huge_pages();
+    code = parse(argc, argv, &arguments);
     if (code >= 0)
         return code;
     err = load(&arguments, &options);

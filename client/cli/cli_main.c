@@ -16,6 +16,7 @@
 #include "client/cli/site/cli_site_commands.h"
 #include "client/cli/sql/cli_sql.h"
 #include "storage/base/first_process.h"
+#include "storage/base/huge.h"
 
 static const struct {
     const char *name; /* NULL for a heading in the help. */
@@ -136,6 +137,7 @@ int main(int argc, char **argv)
     static char wants_help[] = "--help";
     int code;
 
+    huge_suspend();
     reserve_standard_streams();
     first_process_take_signals();
     cli_machine_prefer_own_node();

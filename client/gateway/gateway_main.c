@@ -13,6 +13,7 @@
 #include "client/gateway/gateway_try.h"
 #include "client/gateway/opcua/opcua_command.h"
 #include "client/gateway/scrape/scrape_try.h"
+#include "storage/base/huge.h"
 
 #define CONFIG_PATH "/etc/millrace/gateway.yaml"
 
@@ -231,6 +232,7 @@ int main(int argc, char **argv)
     struct gateway_config config;
     int code = parse(argc, argv, &arguments);
 
+    huge_suspend();
     if (code >= 0)
         return code;
     if (arguments.command != NULL && strcmp(arguments.command, "restore") == 0)

@@ -97,7 +97,7 @@ void names_free(struct names *names)
     for (uint32_t i = 0; i < names->table_count; i++)
         table_fini(&names->tables[i]);
     for (uint32_t i = 0; i < names->chunk_count; i++)
-        free(names->chunks[i]);
+        huge_free(names->chunks[i], SERIES_CHUNK * sizeof(struct series));
     while (names->keys) {
         struct key_room *next = names->keys->next;
 
@@ -297,6 +297,8 @@ static struct series *next_free_series(struct names *names)
                                    : huge_alloc(SERIES_CHUNK * sizeof **chunks);
         if (!chunks[chunk])
             return NULL;
+        if (chunk == 0)
+            huge_avoid(chunks[0], SERIES_CHUNK * sizeof **chunks);
         names->chunk_count++;
     }
     return &names->chunks[chunk][names->series_count % SERIES_CHUNK];

@@ -5,6 +5,7 @@
 
 #include "storage/base/check.h"
 #include "storage/base/clk.h"
+#include "storage/base/huge.h"
 #include "storage/base/metric.h"
 
 /* Debt is capped at a year, which keeps the sums far from overflowing. */
@@ -36,8 +37,7 @@ struct allowance *allowance_table_new(void)
 
     if (table == MAP_FAILED)
         return NULL;
-    /* Otherwise the first client could take 2 MiB. A kernel without huge pages rejects this. */
-    (void)madvise(table, TABLE_SIZE, MADV_NOHUGEPAGE);
+    huge_avoid(table, TABLE_SIZE); /* Otherwise the first client could take 2 MiB. */
     return table;
 }
 

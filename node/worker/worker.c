@@ -7,6 +7,7 @@
 #include "node/worker/mail_queue.h"
 #include "storage/base/check.h"
 #include "storage/base/clk.h"
+#include "storage/base/thread.h"
 #include "storage/base/turnstile.h"
 
 enum {
@@ -134,7 +135,7 @@ static void name_pool_thread(uv_work_t *work)
 {
     struct pool_naming *naming = CONTAINER_OF(work, struct pool_naming, work);
 
-    (void)pthread_setname_np(pthread_self(), naming->name);
+    thread_begin(naming->name);
     (void)uv_barrier_wait(naming->all_named);
 }
 

@@ -4,6 +4,7 @@
 
 #include "storage/base/check.h"
 #include "storage/base/huge.h"
+#include "storage/base/thread.h"
 
 /* Recovery uses one, the thread reads another. Two more help when one side is slow for a while. */
 enum { WINDOWS = 4 };
@@ -70,7 +71,7 @@ static void *reader_main(void *arg)
     const struct disk *disk = log->options.disk;
     struct window *window;
 
-    (void)pthread_setname_np(pthread_self(), "log-reader");
+    thread_begin("log-reader");
     for (uint32_t i = 0; i < log->file_count; i++) {
         const struct log_part *part = &log->files[i]->part;
 

@@ -1,22 +1,65 @@
 #include "storage/base/huge.h"
 
+#include <stdatomic.h>
 #include <stdint.h>
 #include <stdlib.h>
 #include <sys/mman.h>
+#include <sys/prctl.h>
 #include <unistd.h>
 
 enum { CACHE_LINE = 64, HUGE_PAGE = 2 << 20, PREFAULT_PAGES_MIN = 4 };
 
+static atomic_bool is_suspended;
+
+void huge_suspend(void)
+{
+    /* If the parent has switched huge pages off, they stay off. */
+    if (prctl(PR_GET_THP_DISABLE, 0L, 0L, 0L, 0L) == 0)
+        is_suspended = prctl(PR_SET_THP_DISABLE, 1L, 0L, 0L, 0L) == 0;
+}
+
+void huge_resume(void)
+{
+    if (atomic_exchange(&is_suspended, false))
+        (void)prctl(PR_SET_THP_DISABLE, 0L, 0L, 0L, 0L);
+}
+
+/* Only a hint: without huge pages everything works, but slower. */
+static void request_huge_pages(void *bytes, size_t size)
+{
+    huge_resume();
+    (void)madvise(bytes, size, MADV_HUGEPAGE);
+}
+
+void huge_avoid(void *bytes, size_t size)
+{
+    size_t page = (size_t)sysconf(_SC_PAGESIZE), before = -(uintptr_t)bytes % page;
+
+    if (size >= before + page)
+        (void)madvise((uint8_t *)bytes + before, (size - before) / page * page, MADV_NOHUGEPAGE);
+}
+
+static size_t rounded_up(size_t size, size_t unit)
+{
+    return (size + unit - 1) / unit * unit;
+}
+
 void *huge_alloc(size_t size)
 {
     size_t align = size < HUGE_PAGE ? CACHE_LINE : HUGE_PAGE;
-    size_t whole = (size + align - 1) / align * align;
+    size_t whole = rounded_up(size, align);
     void *memory = aligned_alloc(align, whole > 0 ? whole : align);
 
-    /* Only a hint: without large pages everything works, but slower. */
     if (memory != NULL && align == HUGE_PAGE)
-        (void)madvise(memory, whole, MADV_HUGEPAGE);
+        request_huge_pages(memory, whole);
     return memory;
+}
+
+void huge_free(void *bytes, size_t size)
+{
+    if (bytes != NULL && size >= HUGE_PAGE) /* malloc() may reuse the range for small blocks. */
+        huge_avoid(bytes, rounded_up(size, HUGE_PAGE));
+    free(bytes);
 }
 
 void huge_prefault(void *bytes, size_t size)
@@ -50,12 +93,12 @@ bool huge_scratch_reserve(struct huge_scratch *scratch, size_t size)
     if (size < HUGE_PAGE) {
         bytes = malloc(size);
     } else {
-        size = (size + HUGE_PAGE - 1) / HUGE_PAGE * HUGE_PAGE;
+        size = rounded_up(size, HUGE_PAGE);
         bytes = mmap(NULL, size, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
         if (bytes == MAP_FAILED)
             bytes = NULL;
         else
-            (void)madvise(bytes, size, MADV_HUGEPAGE);
+            request_huge_pages(bytes, size);
     }
     if (bytes == NULL)
         return false;

@@ -5,6 +5,14 @@
  * twice as long. Allocations of 2 MiB or more therefore request huge pages. Pages that are never
  * touched take no memory.
  *
+ * Many kernels also give huge pages to memory that has not requested them. The first byte that is
+ * touched then takes 2 MiB, and the kernel fills the holes that free() has left. To prevent that:
+ *
+ *     programs with jemalloc   put "thp:never" into malloc_conf
+ *     other programs           call huge_suspend()
+ *     the library              calls huge_avoid() for large blocks that may stay nearly empty
+ *     each thread              calls thread_begin(), for its stack
+ *
  * Thread    Any; one at a time for each struct huge_scratch.
  */
 #ifndef STORAGE_BASE_HUGE_H
@@ -13,8 +21,21 @@
 #include <stdbool.h>
 #include <stddef.h>
 
-/** Uninitialized memory, aligned to a cache line. Owner: the caller, free(). NULL: no memory. */
+/** Uninitialized memory, aligned to a cache line. Owner: the caller. NULL: no memory. */
 void *huge_alloc(size_t size);
+
+/** As free(), and withdraw the request that huge_alloc(size) has made for huge pages. */
+void huge_free(void *bytes, size_t size);
+
+/** The whole pages within these bytes get no huge pages from now on. */
+void huge_avoid(void *bytes, size_t size);
+
+/** The process gets no huge pages until it first requests some, by which time its memory is large
+ * and dense. Call it at the start of main(). A library must not call it. */
+void huge_suspend(void);
+
+/** Undo huge_suspend(), which a program that is executed would inherit. Safe after fork(). */
+void huge_resume(void);
 
 /** Map the pages of new memory that is about to be filled. One call costs less than a fault for
  * each page. It is only a hint, and does nothing for a few pages or before Linux 5.14. */

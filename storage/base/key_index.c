@@ -23,7 +23,7 @@ static uint32_t home_of(const struct key_index *index, uint32_t hash_bits)
 
 void key_index_fini(struct key_index *index)
 {
-    free(index->slots);
+    huge_free(index->slots, key_index_bytes(index));
     *index = (struct key_index){0};
 }
 
@@ -109,7 +109,7 @@ enum err key_index_reserve(struct key_index *index, uint32_t more)
     for (uint32_t i = 0; i < index->capacity; i++)
         if (index->slots[i].number != KEY_INDEX_NONE)
             put(&grown, index->slots[i].hash_bits, index->slots[i].number);
-    free(index->slots);
+    huge_free(index->slots, key_index_bytes(index));
     *index = grown;
     return ERR_OK;
 }

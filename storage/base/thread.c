@@ -4,11 +4,15 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/mman.h>
 #include <sys/resource.h>
 #include <time.h>
 #include <unistd.h>
 
 #include "storage/base/check.h"
+#include "storage/base/huge.h"
+
+enum { FRAMES_BYTES = 16 << 10 }; /* More than thread_begin() and its calls take of the stack. */
 
 struct start {
     char name[THREAD_NAME_MAX];
@@ -17,12 +21,32 @@ struct start {
     void *arg;
 };
 
+/* Before Linux 6.7, a stack gets huge pages like any other memory. Its top may have one already,
+ * since the C library writes there first, so the part below this frame is given back. */
+void thread_begin(const char *name)
+{
+    size_t page = (size_t)sysconf(_SC_PAGESIZE), size, unused;
+    pthread_attr_t attributes;
+    void *stack;
+
+    (void)pthread_setname_np(pthread_self(), name);
+    if (pthread_getattr_np(pthread_self(), &attributes) != 0)
+        return;
+    if (pthread_attr_getstack(&attributes, &stack, &size) == 0) {
+        huge_avoid(stack, size);
+        unused = (uintptr_t)__builtin_frame_address(0) - FRAMES_BYTES - (uintptr_t)stack;
+        if (unused < size)
+            (void)madvise(stack, unused / page * page, MADV_DONTNEED);
+    }
+    (void)pthread_attr_destroy(&attributes);
+}
+
 static void *run_named(void *arg)
 {
     struct start start = *(struct start *)arg;
 
     free(arg);
-    (void)pthread_setname_np(pthread_self(), start.name);
+    thread_begin(start.name);
     /* On Linux each thread has its own niceness. Raising it is always allowed. */
     if (start.nice > 0)
         (void)setpriority(PRIO_PROCESS, (id_t)gettid(), getpriority(PRIO_PROCESS, 0) + start.nice);

@@ -47,6 +47,10 @@ struct thread {
 MUST_CHECK enum err thread_start(struct thread *thread, const char *name, int nice,
                                  void (*run)(void *arg), void *arg);
 
+/** Name the calling thread, and keep huge pages out of its stack. A thread that thread_start() has
+ * not started calls this first. It is not for the main thread. */
+void thread_begin(const char *name);
+
 /** A condition that thread_wait() can wait for. */
 void thread_cond_init(pthread_cond_t *ret_cond);
 

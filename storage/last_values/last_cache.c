@@ -141,7 +141,7 @@ void last_cache_fini(struct last_cache *cache)
 {
     for (uint32_t i = 0; i < cache->begun; i++)
         free_cells(cache, &cache->lines[i]);
-    free(cache->lines);
+    huge_free(cache->lines, cache->line_count * sizeof(struct last_line));
     free(cache->filter);
     key_index_fini(&cache->ids);
     block_arena_fini(&cache->arena);

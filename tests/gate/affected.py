@@ -15,8 +15,8 @@ SUBJECTS = {
                "concepts/forgetting concepts/partial_site operate/damage operate/drop_numbers query/delete_fields "
                "query/marks",
     "storage/aggregate": "query/influxql* query/counters query/plant_model query/random_queries query/sql_aggregates",
-    "storage/base": "concepts/faults operate/descriptors operate/memory operate/probes operate/threads "
-                    "start/footprint start/idle start/program",
+    "storage/base": "clients/huge_pages concepts/faults operate/descriptors operate/memory operate/probes "
+                    "operate/threads start/footprint start/idle start/program",
     "storage/block": "concepts/types concepts/text write/binary_rows write/many_tables operate/stored_sites",
     "storage/catalog": "concepts/catalog_size concepts/forgetting concepts/long_tags concepts/names concepts/series "
                        "query/many_series query/patterns",
@@ -134,7 +134,7 @@ STAGES = {
     "tests/bi": "sql", "tests/cross": "cross",
     "tests/embedded": "embedded", "tests/faults": "faults", "tests/fleet": "fleet", "tests/fuzz": "fuzz",
     "tests/kubernetes": "kubernetes", "tests/opcua": "opcua", "tests/package": "debian", "tests/sim": "sim",
-    "tests/soak": "soak", "tests/sql": "sql", "tests/stress": "stress",
+    "tests/soak": "soak", "tests/sql": "sql", "tests/stock": "stock:1", "tests/stress": "stress",
 }
 
 EXAMPLES = "tests/integration/start/test_manual.py::test_manual_examples_do_what_the_page_says"

@@ -192,6 +192,9 @@ SOAK = isolated("soak", f"tests/soak/run --junit-xml {report('soak')}", PACKAGES
 
 DEFAULTS = pytest("stock-defaults", "checked", "tests/clients tests/integration tests/sitesim -m stock",
                   jobs=3 * CORES + 2, purposes=f"{FOR_CLIENTS} proxies")
+STOCK_DEBIAN = isolated(
+    "stock-debian", f"{AS_ROOT}env {OF_CHECKED} /usr/bin/python3 -B -m pytest tests/stock -rP "
+    f"--junit-xml {report('stock-debian')}", CHECKED_PACKAGES, purposes="test guest trees")
 
 # ---- Coverage ----
 
@@ -243,6 +246,7 @@ SWEEPS: dict[str, list[Stage]] = {
         ("the stage crowd", [CROWD]),
         ("the stage soak", [SOAK])],
     "stock": [
+        ("the packages on Debian's kernel, emulated: the sizing guide and the tutorial", [STOCK_DEBIAN]),
         ("other programs with their default settings", [DEFAULTS])],
 }
 

@@ -100,7 +100,7 @@ SOCKET = "/run/millrace/admin.sock"
 GIVEN_TOKENS = "/etc/millrace/clients-by-ansible"
 FILES = (CONFIG, GATEWAY_CONFIG, FIREWALL, "/etc/millrace/client.conf", "/etc/millrace/tls/ca.crt",
          "/etc/millrace/tls/deny", "/etc/chrony/chrony.conf", "/etc/sysctl.d/60-millrace.conf",
-         "/etc/tmpfiles.d/millrace-memory.conf", "/etc/systemd/system/millrace-firewall.service",
+         "/etc/systemd/system/millrace-firewall.service",
          "/etc/systemd/system/millraced.service.d", "/etc/systemd/system/millraced.service.d/site.conf",
          "/etc/systemd/system/millraced.service.d/disk.conf", "/usr/local/sbin/millrace-backup",
          "/etc/systemd/system/millrace-backup.service", "/etc/systemd/system/millrace-backup.timer")

@@ -16,6 +16,7 @@
 
 #include "client/cli/admin/cli_json.h"
 #include "client/cli/output/cli_file.h"
+#include "storage/base/huge.h"
 
 enum { SEEDS_MAX = 16, POLL_MS = 10, NAMES_MAX = 64 };
 
@@ -334,6 +335,7 @@ static _Noreturn void become(const struct cli_site *site, uint32_t node, const c
     sigset_t none;
 
     setsid(); /* A Ctrl-C for this command must not reach the nodes. */
+    huge_resume();
     sigemptyset(&none);
     sigprocmask(SIG_SETMASK, &none, NULL);
     dup2(null, STDIN_FILENO);

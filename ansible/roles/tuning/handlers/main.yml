@@ -1,9 +1,6 @@
 ---
 - name: Apply the kernel settings
-  ansible.builtin.command: "{{ item }}"
-  loop:
-    - /lib/systemd/systemd-sysctl /etc/sysctl.d/60-millrace.conf
-    - systemd-tmpfiles --create /etc/tmpfiles.d/millrace-memory.conf
+  ansible.builtin.command: /lib/systemd/systemd-sysctl /etc/sysctl.d/60-millrace.conf
   changed_when: true
   when: not millrace_machine.container
 

@@ -3,7 +3,7 @@ argument_specs:
   main:
     short_description: Kernel settings for a machine that stores time series
     description: >-
-      They hold at once and after each start. In a container they belong to the machine around it: the files are
+      They hold at once and after each start. In a container they belong to the machine around it: the file is
       written, nothing is applied.
     options:
       millrace_tuning_sysctl:

@@ -11,15 +11,3 @@
     group: root
     mode: "0644"
   notify: Apply the kernel settings
-
-# Where every program gets huge pages, a node's memory grows by what it has long given back.
-- name: Huge pages for programs that ask for them
-  millrace_copy:
-    dest: /etc/tmpfiles.d/millrace-memory.conf
-    content: |
-      # Written by Ansible (millrace.edge.tuning).
-      w- /sys/kernel/mm/transparent_hugepage/enabled - - - - madvise
-    owner: root
-    group: root
-    mode: "0644"
-  notify: Apply the kernel settings
