@@ -307,7 +307,9 @@ static int change(struct millrace *m, const struct arguments *arguments, struct 
     update.order.name = slice_from_text(name);
     if (order.op == ACCESS_SET && access_is_name(update.order.name))
         got = client_access_get(m, update.order.name, keep_restrictions, &update);
-    code = got == MILLRACE_OK ? check_kept(&update) : cli_failed("role", m, got);
+    /* Who may not read clients may not change them, and the audit trail records the attempt. */
+    code = got == MILLRACE_OK || got == MILLRACE_DENIED ? check_kept(&update)
+                                                        : cli_failed("role", m, got);
     if (code == CLI_OK && (got = client_access(m, &update.order, &response)) != MILLRACE_OK)
         code = cli_failed("role", m, got);
     bytes_fini(&response);

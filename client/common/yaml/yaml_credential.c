@@ -103,7 +103,7 @@ static size_t find_in_comments(struct slice text)
                 is_spelled_out(colon + 2))
                 return line;
         }
-        if (contains_credential(slice_from_text(comment)))
+        if (contains_credential((struct slice){comment, size}))
             return line;
     }
     return 0;

@@ -224,7 +224,8 @@ def test_the_report_ends_with_what_a_node_needs(tmp_path):
     with ManagedSite(tmp_path / "site", shards=1, settings="storage: {seal_bytes: 64KiB}\n") as site:
         node = site.found()
         assert "millrace role set load reader,writer --db load" in site.load(is_guarded=True).output(3)
-        for command in "db create load", "db drop load --yes", "db create load", "role set load reader,writer --db load":
+        for command in "db create load", "db drop load --yes", "db create load", \
+                "role set load reader,writer --db load":
             site.admin(*command.split())
         text = site.load("--tls-ca", site.ca, "--token", site.admin("token", "add", "load").strip(), "--series", "10",
                          "--rate", "20000", "--batch", "1000", "--duration", "0.5", "--retention", "90d", "--json",

@@ -27,7 +27,7 @@ millrace_common_public: >-
 
 # The variables that roles and playbooks set for themselves.
 millrace_common_internal: >-
-  millrace_access_centers millrace_access_checked millrace_access_devices millrace_access_file
+  millrace_access_centers millrace_access_checked millrace_access_devices millrace_access_file millrace_access_help
   millrace_access_here millrace_access_known millrace_access_list millrace_access_no_limits millrace_access_now
   millrace_access_sites millrace_access_token millrace_access_wanted millrace_backup_archive millrace_backup_begun
   millrace_backup_fault millrace_backup_fetched millrace_backup_made millrace_backup_name millrace_backup_newest
