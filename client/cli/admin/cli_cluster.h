@@ -67,9 +67,9 @@ int cli_invite_command(int argc, char **argv);
 int cli_ca_revoke(int argc, char **argv);
 
 int cli_cluster_wait(int argc, char **argv);
-/** Wait until the site is settled and its nodes are ready. The caller owns the final `site`.
- * Returns an exit code. */
+/** Wait until the site is settled and its nodes are ready. If the node of `connect` `may_leave`,
+ * the other members are tried too. The caller owns the final `site`. Returns an exit code. */
 int cli_cluster_wait_settled(const char *command, const struct millrace_options *connect,
-                             int64_t timeout_ns, json_t **ret_site);
+                             int64_t timeout_ns, bool may_leave, json_t **ret_site);
 
 #endif

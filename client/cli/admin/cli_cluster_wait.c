@@ -38,6 +38,7 @@ struct waiter {
     const char *command;
     struct millrace_options given;
     struct millrace *m; /* Owned; NULL while it is not connected. */
+    bool may_leave;     /* The given node may be removed. */
     bool uses_members;  /* The next connection goes to the members of `site`. */
     json_t *site;       /* Owned: the newest that was seen. */
     char reason[REASON_SIZE], shown[REASON_SIZE];
@@ -223,7 +224,7 @@ static enum poll poll_once(struct waiter *waiter)
         result = check_ready(waiter);
     if (result == POLL_RECONNECT) {
         disconnect(waiter);
-        waiter->uses_members = !waiter->uses_members;
+        waiter->uses_members = waiter->may_leave && !waiter->uses_members;
     }
     return result;
 }
@@ -273,9 +274,10 @@ static int poll_until(struct waiter *waiter, uint64_t end_ns)
 }
 
 int cli_cluster_wait_settled(const char *command, const struct millrace_options *connect,
-                             int64_t timeout_ns, json_t **ret_site)
+                             int64_t timeout_ns, bool may_leave, json_t **ret_site)
 {
-    struct waiter waiter = {.command = command, .given = *connect, .shown_ns = clk_now_ns()};
+    struct waiter waiter = {
+        .command = command, .given = *connect, .may_leave = may_leave, .shown_ns = clk_now_ns()};
     uint64_t end_ns = clk_now_ns() + (uint64_t)timeout_ns;
     const json_t *node;
     size_t at;
@@ -315,7 +317,7 @@ int cli_cluster_wait(int argc, char **argv)
     int code = cli_cluster_parse(options, 0, &argc, &argv);
 
     if (code == CLI_OK)
-        code = cli_cluster_wait_settled("cluster", &common.connect, timeout_ns, &site);
+        code = cli_cluster_wait_settled("cluster", &common.connect, timeout_ns, true, &site);
     if (code == CLI_OK && common.json)
         cli_json_print(site);
     else if (code == CLI_OK)

@@ -680,8 +680,8 @@ static int add(struct cli_site *site, const struct arguments *arguments)
         return code;
     if (cli_site_save(site) != ERR_OK || cli_site_start(site, site->nodes - 1) != ERR_OK)
         return fail();
-    code =
-        cli_cluster_wait_settled("local", &connect, (int64_t)arguments->timeout_s * NS_PER_S, &map);
+    code = cli_cluster_wait_settled("local", &connect, (int64_t)arguments->timeout_s * NS_PER_S,
+                                    true, &map);
     json_decref(map);
     if (code != CLI_OK && cli_site_pid(site, site->nodes - 1) == 0) {
         show_log_tail(site, site->nodes - 1);

@@ -314,7 +314,8 @@ int cli_running_wait_replicas(const struct cli_machine *machine, const struct me
     }
     if (code == CLI_OK)
         code = cli_cluster_wait_settled(machine->command, &options,
-                                        (int64_t)machine->options.timeout_ms * NS_PER_MS, &site);
+                                        (int64_t)machine->options.timeout_ms * NS_PER_MS, false,
+                                        &site);
     members = json_object_get(site, "nodes");
     own = cli_json_find(members, "id", (int64_t)member->node.id);
     if (status != NULL)
