@@ -11,6 +11,7 @@ from .timeline import Episode
 from .world import World
 
 USUAL_S = 0.1
+HANDOVER_S = 3  # As docs/concepts/leadership.md promises for a slow leader.
 PROBES = 4  # A node is slow if that many writes in a row are.
 PROBE_SERIES = 8  # Enough to reach most shards.
 
@@ -65,5 +66,8 @@ def watch(world: World, episode: Episode) -> None:
     began = now()
     with HttpClient(world.site) as client:
         node = slow_node(world, client, suspects)
+        if node and episode.fault.kind == "thin link":  # It shows only under a load, which may have just begun.
+            time.sleep(HANDOVER_S)
+            node = slow_node(world, client, suspects)
     if node and episode.ended > now() and world.timeline.is_alone(episode, began):
         world.findings.add("slow site", f"writes to {node.name} are slow or fail, {CALM_S} s into: {episode.fault}")
