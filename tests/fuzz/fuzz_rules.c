@@ -9,6 +9,7 @@
 #include "node/rules/evaluate/rule_file.h"
 #include "node/rules/evaluate/rule_json.h"
 #include "node/rules/evaluate/rule_rows.h"
+#include "node/rules/notify/notifier_clock.h"
 #include "node/rules/notify/webhook_config.h"
 #include "node/rules/notify/webhook_form.h"
 #include "node/rules/notify/webhook_queue.h"
@@ -102,6 +103,8 @@ static void post(const struct rule_set *set, struct slice settings, struct slice
           response.status / 100 == 2 || target.keys[WEBHOOK_EXPECT] != NULL);
     CHECK(notifier_http_check(&response) != ERR_OK || response.status / 100 == 2);
     (void)http_headers_retry_after_s(response.head);
+    (void)notifier_clock_take(&(struct notifier_clock){0}, http_headers_date_s(response.head), 0,
+                              (struct notifier_moment){1, 1});
     yaml_tree_fini(&target.tree);
     bytes_fini(&annotations);
     notifier_http_wipe(&request);

@@ -61,6 +61,11 @@ void alarm_hold_fail(struct alarm_hold *hold)
     hold->begun_ms = hold->sent.fired_ms = 0;
 }
 
+void alarm_hold_restart(struct alarm_hold *hold, uint64_t now_ms)
+{
+    *hold = (struct alarm_hold){.released_ms = alarm_hold_released(hold, now_ms)};
+}
+
 void alarm_hold_rewind(struct alarm_hold *hold, int64_t known_ms)
 {
     int64_t before_ms = max_i64(known_ms - 1, 0);

@@ -4,7 +4,8 @@
  * An Alertmanager looks at a group of alerts only every five minutes by default, and tells nobody
  * of one that has ended by then. So an alert that fires is *owed* to each Alertmanager
  * (rule_state.h), and is sent as firing until ALARM_HOLD_MS after that one has first accepted it.
- * It is then *released*.
+ * It is then *released*. An Alertmanager forgets its alerts when it stops, so if it cannot be
+ * reached meanwhile, the hold begins anew.
  *
  *     fired --> begin(), finish(), accept() --> held --> released: no longer owed
  *
@@ -22,6 +23,9 @@
 enum {
     ALARM_HOLD_MS = 6 * 60 * 1000,
     ALARM_HOLD_STEP_MS = 60 * 1000, /* The end of a hold is rounded up to this. */
+    /* Owed alerts are sent at least this often, so that an outage within the first five minutes is
+     * noticed before the hold ends. */
+    ALARM_HOLD_RESEND_MS = 30 * 1000,
     ALARM_HOLD_MARKS_MAX = ALARM_HOLD_MS / ALARM_HOLD_STEP_MS + 1,
 };
 
@@ -52,6 +56,8 @@ void alarm_hold_finish(struct alarm_hold *hold, uint64_t now_ms);
 void alarm_hold_accept(struct alarm_hold *hold);
 /** Such a request has failed. */
 void alarm_hold_fail(struct alarm_hold *hold);
+/** The Alertmanager cannot be reached. The alerts that are still held count as never accepted. */
+void alarm_hold_restart(struct alarm_hold *hold, uint64_t now_ms);
 /** This time is evaluated again, so further alerts may fire at it. */
 void alarm_hold_rewind(struct alarm_hold *hold, int64_t known_ms);
 

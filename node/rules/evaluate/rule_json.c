@@ -406,11 +406,14 @@ static void put_span(struct bytes *out, const struct rule_run *run, const struct
 
     if (is_dropped && is_owed && fired_ms > alarm_hold_released(hold, UINT64_MAX))
         return;
-    ends_ms = alert->ms[RULE_RESOLVED] != 0
-                  ? alert->ms[RULE_RESOLVED]
-                  : max_i64(is_dropped ? receiver->now_ms : ends_ms, fired_ms);
+    if (is_dropped || alert->ms[RULE_RESOLVED] != 0)
+        ends_ms = alert->ms[RULE_RESOLVED] != 0
+                      ? min_i64(alert->ms[RULE_RESOLVED], receiver->now_ms)
+                      : receiver->now_ms;
     if (until_ms != 0 && !is_dropped)
         ends_ms = max_i64(ends_ms, receiver->now_ms + (int64_t)(until_ms - receiver->steady_ms));
+    /* It may have fired before the clock was set back. */
+    fired_ms = min_i64(fired_ms, min_i64(receiver->now_ms, ends_ms));
     put_time(out, "startsAt", max_i64(fired_ms + receiver->shift_ms, 1));
     put_time(out, "endsAt", max_i64(ends_ms + receiver->shift_ms, 1));
 }

@@ -300,6 +300,7 @@ static bool adopt(struct rule_table *table, uint32_t at, const struct rule_outco
 {
     struct rule_run *run = &table->rules[at];
     bool has_fired = false, was_restored = run->generation != table->generation;
+    int64_t resend_ms = table->resend_ms;
     struct bytes copy = {.data = state.size > 0 ? malloc(state.size) : NULL};
     struct rule_alert alert;
 
@@ -320,13 +321,14 @@ static bool adopt(struct rule_table *table, uint32_t at, const struct rule_outco
         run->pending += rule_state_phase(&alert) == RULE_PENDING;
         run->firing += rule_state_phase(&alert) == RULE_FIRING;
         has_fired |= alert.ms[RULE_FIRED] != 0;
+        resend_ms = alert.owed != 0 ? min_i64(resend_ms, ALARM_HOLD_RESEND_MS) : resend_ms;
     }
     if (!has_fired)
         run->unsent = run->sending = 0;
     if (outcome->only_restored) { /* Its evaluation follows, and is sent in any case. */
         run->notified_ms = 0;
     } else if (has_fired && (outcome->has_transition || was_restored ||
-                             outcome->now_ms - run->notified_ms >= table->resend_ms)) {
+                             outcome->now_ms - run->notified_ms >= resend_ms)) {
         run->unsent = UINT8_MAX;
         run->notified_ms = outcome->now_ms;
     }

@@ -134,6 +134,14 @@ static void pause_requests(struct notifier *notifier)
     notifier->next_ms = worker_now_ms() + notifier->pause_ms;
 }
 
+static void restart_holds(struct notifier *notifier)
+{
+    for (uint32_t i = 0; i < rule_count(notifier); i++) {
+        if (notifier->table->rules[i].holds != NULL)
+            alarm_hold_restart(&notifier->table->rules[i].holds[notifier->position], steady_ms());
+    }
+}
+
 static void note_outcome(struct notifier *notifier, enum err err)
 {
     struct ruler_receiver *status = &notifier->status;
@@ -147,6 +155,9 @@ static void note_outcome(struct notifier *notifier, enum err err)
         notifier->pause_ms = 0;
         return;
     }
+    /* A single failure is common on a poor link, where alarms would then never end. */
+    if (status->error[0] != '\0' && !notifier->is_rejected)
+        restart_holds(notifier);
     if (strcmp(status->error, err_detail()) != 0) {
         (void)snprintf(status->error, sizeof status->error, "%s", err_detail());
         log_warn("rules: could not send alerts to %s, and will retry: %s", status->url,

@@ -38,6 +38,9 @@ static enum severity describe_group(const struct rule_table *table, uint32_t gro
     if (run->left > 0) /* Its next rule may have to wait for another slow one. */
         flow->patience_ms += 2 * duty->query_ms;
     flow_set_text(flow->cause, "%s", duty->cause);
+    if (duty->now_ms == 0)
+        flow_set_text(flow->remedy, "set the nodes' clocks; if they are right already, run "
+                                    "millrace cluster confirm-clock");
     if (rule_table_is_late(table, group, duty->now_ms))
         flow_set_text(flow->warning,
                       "it takes longer than its interval of %" PRId64

@@ -11,7 +11,7 @@ import time
 
 import pytest
 
-from harness import must, wait_until
+from harness import must, wait_success, wait_until
 from harness.rules import active, seconds
 from harness.webhooks import put
 
@@ -90,9 +90,9 @@ def start(make_cluster, *offices):
     return site.nodes[0]
 
 
-def spike(node, tags):
+def spike(node, tags, ahead_s=0):
     """It fires for one interval."""
-    now_ns = time.time_ns()
+    now_ns = time.time_ns() + ahead_s * 10**9
     node.write("/write", f"freezer,{tags} temp=-4 {now_ns - 1}\nfreezer,{tags} temp=-20 {now_ns}")
     wait_until(lambda: active(node, "Warm"), node.tail, pause_max=2)
     wait_until(lambda: not active(node, "Warm"), node.tail, pause_max=2)
@@ -130,6 +130,34 @@ def test_an_alarm_that_came_and_went_in_an_outage_is_told_once_by_the_next_leade
         assert near.told == far.told == list(both)
 
 
+def test_an_alarm_that_an_alertmanager_forgets_in_a_power_cut_is_sent_again(make_cluster):
+    with Office() as office:
+        spike(start(make_cluster, office), "id=a")
+        assert office.ends and not office.told
+        office.is_up, office.ends, office.flush_at = False, {}, None
+        time.sleep(HOLD_S + 20)
+        office.is_up = True
+        office.expect(("firing", "a"))
+
+
+@pytest.mark.extra
+def test_an_unsent_alarm_of_a_clock_that_is_then_set_back_fires_when_its_time_comes(make_cluster):
+    with Office() as office:
+        office.is_up = False
+        node = start(make_cluster, office)
+        node.stop()
+        node.host.clock_offset_ns = 600 * 10**9
+        node.start()
+        node.wait_ready()
+        node.run("cluster", "confirm-clock")
+        spike(node, "id=a", ahead_s=600)
+        node.stop()
+        node.host.clock_offset_ns, office.is_up = 0, True
+        node.start()
+        wait_success(lambda: node.run("cluster", "confirm-clock"))
+        office.expect(("firing", "a"))
+
+
 def test_an_alarm_that_is_dropped_in_an_outage_is_still_told(make_cluster):
     with Office() as office:
         office.is_up = False
@@ -141,7 +169,8 @@ def test_an_alarm_that_is_dropped_in_an_outage_is_still_told(make_cluster):
         office.expect(("firing", "a"))
 
 
-@pytest.mark.parametrize("ahead_s, words", [(600, "s behind"), (-86400, "s ahead of")])
+@pytest.mark.parametrize("ahead_s, words", [(600, "s behind"),
+                                            pytest.param(-86400, "s ahead of", marks=pytest.mark.extra)])
 def test_a_clock_that_is_off_mutes_and_delays_nothing_and_is_reported(make_cluster, ahead_s, words):
     with Office() as office:
         office.ahead_s = ahead_s

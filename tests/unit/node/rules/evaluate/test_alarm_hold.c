@@ -55,6 +55,16 @@ Test(alarm_hold, a_state_in_several_requests_counts_only_if_all_are_accepted)
     cr_assert_eq(alarm_hold_released(&hold, UINT64_MAX), 20);
 }
 
+Test(alarm_hold, an_outage_restarts_only_the_holds_that_still_run)
+{
+    struct alarm_hold hold = {0};
+
+    send_whole(&hold, 10, 0);
+    send_whole(&hold, 20, ALARM_HOLD_MS);
+    alarm_hold_restart(&hold, ALARM_HOLD_MS + ALARM_HOLD_STEP_MS);
+    cr_assert_eq(alarm_hold_released(&hold, UINT64_MAX), 10);
+}
+
 Test(alarm_hold, a_time_that_is_evaluated_again_is_not_covered)
 {
     struct alarm_hold hold = {0};
