@@ -35,15 +35,15 @@ static void add_new_nodes(struct usage *usage)
     }
 }
 
-static double number_of(const json_t *object, const char *key)
+static double figure_in(const json_t *object, const char *key)
 {
     return json_number_value(json_object_get(object, key));
 }
 
 static void take_counters(struct usage_node *node, const json_t *status)
 {
-    struct usage_counters now = {number_of(status, "uptime_s"), number_of(status, "cpu_s"),
-                                 number_of(json_object_get(status, "disk"), "written_bytes")};
+    struct usage_counters now = {figure_in(status, "uptime_s"), figure_in(status, "cpu_s"),
+                                 figure_in(json_object_get(status, "disk"), "written_bytes")};
 
     if (node->last.seconds > 0 && now.seconds > node->last.seconds &&
         now.cpu_s >= node->last.cpu_s && now.written_bytes >= node->last.written_bytes) {
@@ -57,11 +57,11 @@ static void take_counters(struct usage_node *node, const json_t *status)
 /* Samples miss short peaks. The kernel's figure has them, but counts only if it is of this run. */
 static void take_peak(struct usage_node *node, const json_t *status)
 {
-    double lifetime_bytes = number_of(status, "memory_peak_bytes");
+    double lifetime_bytes = figure_in(status, "memory_peak_bytes");
 
     if (node->lifetime_peak_bytes > 0 && lifetime_bytes != node->lifetime_peak_bytes)
         node->peak_bytes = fmax(node->peak_bytes, lifetime_bytes);
-    node->peak_bytes = fmax(node->peak_bytes, number_of(status, "memory_bytes"));
+    node->peak_bytes = fmax(node->peak_bytes, figure_in(status, "memory_bytes"));
     node->lifetime_peak_bytes = lifetime_bytes;
 }
 
