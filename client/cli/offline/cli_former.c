@@ -103,8 +103,8 @@ static void recover_name(const struct cli_former *former, const struct cli_state
 
 /* ---- The entries ----------------------------------------------------------------------------- */
 
-static enum err put_documents(const struct cli_former *former, const struct cli_state *state,
-                              struct bytes *out)
+static enum err put_change(const struct cli_former *former, const struct cli_state *state,
+                           struct bytes *out)
 {
     const struct slice ids_name = slice_from_text(RESTORE_RECORD_CLIENT_IDS);
     struct document_edit edits[3] = {
@@ -163,7 +163,7 @@ enum err cli_former_add(const struct cli_former *former, const char *dir)
         bytes_put_u8(&entries, ENTRY_LEVEL);
         bytes_put_slice(&entries, bytes_text(&level));
     }
-    err = put_documents(former, &state, &body);
+    err = put_change(former, &state, &body);
     bytes_put_u8(&entries, ENTRY_DOCUMENTS);
     bytes_put_slice(&entries, bytes_text(&body));
     if (err == ERR_OK && (level.failed || body.failed || entries.failed))

@@ -94,7 +94,7 @@ struct subscriber {
     struct broker *retired;                      /* Owned: those whose sessions have yet to end. */
     uint64_t follow_ms;          /* When to follow the settings again, after an error; 0: never. */
     uint64_t prune_ms;           /* When to look for the records of removed brokers next. */
-    struct options_mqtt options; /* The settings that it follows, with all client identifiers. */
+    struct options_mqtt options; /* Only the brokers of the settings, each with its client_id. */
     uint64_t ids_version;        /* Of the document that those are from; 0: there was none. */
     struct bytes ids;            /* Owned: what that document should have; empty: it does. */
 };
@@ -868,7 +868,9 @@ static enum err follow_settings(struct subscriber *subscriber)
     struct broker *old[OPTIONS_BROKERS_MAX] = {0};
     struct err_note error = {.code = ERR_OK};
 
-    memcpy(options, &worker_options(worker)->mqtt, sizeof *options);
+    options->broker_count = worker_options(worker)->mqtt.broker_count;
+    memcpy(options->brokers, worker_options(worker)->mqtt.brokers,
+           options->broker_count * sizeof *options->brokers);
     subscriber->ids_version = mqtt_client_ids_version(site_documents(worker));
     mqtt_client_ids_assign(site_documents(worker), worker->node->options.cluster.id, options,
                            &subscriber->ids);
