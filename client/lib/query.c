@@ -16,6 +16,9 @@
 #define MS_NS UINT64_C(1000000)
 
 enum { TIMEOUT_MS = 30000, PAGE_AGAIN_MS = 10000 };
+enum {
+    SEQUENCE_TRIPS = 4
+}; /* What requests with one deadline get on top of it over a slow link. */
 
 static const char *const op_names[QUERY_FINDS] = {
     [QUERY_EQUAL] = "=",
@@ -280,7 +283,9 @@ static enum err gather(struct query_requester *requester, const struct query *qu
 
     result_fini(result);
     if (first)
-        requester->end_ns = now_ns + timeout_ms * MS_NS;
+        requester->end_ns = now_ns + timeout_ms * MS_NS +
+                            SEQUENCE_TRIPS * atomic_load_explicit(&requester->m->io->far_trip_ns,
+                                                                  memory_order_relaxed);
     if (now_ns >= requester->end_ns)
         return err_set(ERR_TIMEOUT, "no complete response within %u ms", timeout_ms);
     err = run(requester, query, (uint32_t)((requester->end_ns - now_ns + MS_NS - 1) / MS_NS),

@@ -59,6 +59,9 @@ void site_take_health(const struct io *io, struct session *session);
 /** Each tick: ask for the topology if the last one is old, and check nodes that are cut off. */
 void site_tick(struct io *io);
 
+/** Update and return `far_trip_ns`. */
+uint64_t site_measure_trip(struct io *io);
+
 /** Ask a node where the rows of io->watch belong now, at most once a second. */
 void site_ask_policy(struct io *io);
 /** Take the storage name that it answers. */

@@ -18,6 +18,7 @@ class Hook:
     def __init__(self, context=None, host="127.0.0.1", poll_s=0.02):
         self.accepted, self.respond, self.context, self.server = [], lambda body: (200, b""), context, None
         self.tunnels, self.host, self.poll_s = [], host, poll_s
+        self.wants_login = True  # As a proxy.
         self.port = reserve_ports(1)
         self.url = f"{'https' if context else 'http'}://{host}:{self.port}"
 
@@ -45,7 +46,7 @@ class Hook:
             def do_CONNECT(self):
                 """As a proxy, it opens tunnels to ports of the loopback address only."""
                 hook.tunnels.append((self.path, self.headers["Proxy-Authorization"]))
-                if not self.headers["Proxy-Authorization"]:
+                if hook.wants_login and not self.headers["Proxy-Authorization"]:
                     self.send_error(407)
                     return
                 with socket.create_connection(("127.0.0.1", int(self.path.rpartition(":")[2]))) as far:

@@ -131,21 +131,6 @@ enum err cli_uplink_stored_add(struct millrace *m, struct slice storage, json_t 
 
 /* ---- remove -------------------------------------------------------------------------------- */
 
-static bool is_shared(const struct documents *all, const struct document *uplink,
-                      const struct document *secret)
-{
-    uint32_t count;
-    const struct document *others = documents_with_prefix(all, UPLINK_DOCUMENT_PREFIX, &count);
-    const struct document *secrets[UPLINK_DOCUMENT_SECRETS];
-
-    for (uint32_t i = 0; i < count; i++) {
-        uplink_document_secrets(all, &others[i], secrets);
-        if (&others[i] != uplink && (secrets[0] == secret || secrets[1] == secret))
-            return true;
-    }
-    return false;
-}
-
 /* Drop the uplink, and its secrets unless another uplink uses them too. */
 static enum err drop(struct millrace *m, const struct documents *all, const struct document *uplink)
 {
@@ -159,7 +144,7 @@ static enum err drop(struct millrace *m, const struct documents *all, const stru
     uplink_document_secrets(all, uplink, secrets);
     for (size_t i = 0; i < UPLINK_DOCUMENT_SECRETS; i++)
         if (secrets[i] != NULL && (i == 0 || secrets[i] != secrets[0]) &&
-            !is_shared(all, uplink, secrets[i]))
+            !uplink_document_shares(all, uplink, secrets[i]->name))
             edits[count++] = (struct config_edit){
                 {.name = slice_from_text(secrets[i]->name), .drop = true}, secrets[i]->version};
     err = client_config_change(m, edits, count, 0, &outcome);

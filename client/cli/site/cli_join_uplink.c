@@ -17,6 +17,7 @@
 #include "client/lib/client_config.h"
 #include "client/lib/client_policy.h"
 #include "client/uplink/uplink_record.h"
+#include "client/uplink/uplink_stored.h"
 #include "storage/base/audit_key.h"
 
 enum { SITE_TIMEOUT_MS = 10000, PAUSE_MS = 100 };
@@ -35,8 +36,9 @@ struct joiner {
     struct yaml_config *yaml;           /* Owned: the memory of `uplink`. */
     struct uplink_document uplink;      /* The one that was parsed last. */
     uint64_t claims;                    /* How many the uplink had made before the join. */
-    char proxy_url[PROXY_URL_MAX];      /* Empty if there is no proxy. */
-    struct proxy proxy;
+    char proxy_url[PROXY_URL_MAX];      /* That of --proxy, or empty. */
+    struct proxy proxy; /* That one, or the stored one. Its port is 0 if there is neither. */
+    const struct document *proxy_from; /* The stored uplink that has it, or NULL. */
     struct join_request request;
     struct cli_redeemed redeemed;
 };
@@ -104,6 +106,61 @@ static enum err take_proxy(struct joiner *joiner, const char *argument)
         err = add_password(joiner, argument);
     memset((char *)(uintptr_t)argument, 'x', strlen(argument)); /* Other users can see it. */
     return err;
+}
+
+/* Only a gateway can read a secret, so this needs one on this machine. */
+static enum err take_stored_proxy(struct joiner *joiner)
+{
+    struct uplink_config config;
+    enum err err;
+
+    if (joiner->uplink.proxy != NULL)
+        return proxy_parse(slice_from_text(joiner->uplink.proxy), &joiner->proxy);
+    err = uplink_stored_fetch(joiner->yaml, UPLINK_CONFIG_PATH, joiner->uplink.name, &config);
+    if (err == ERR_OK) {
+        err = proxy_parse(slice_from_text(config.target.proxy != NULL ? config.target.proxy : ""),
+                          &joiner->proxy);
+        uplink_stored_erase(&config);
+    }
+    return err == ERR_OK
+               ? ERR_OK
+               : err_set(ERR_INVALID,
+                         "the uplink %s has a proxy with a login, which only a gateway can read; "
+                         "run the command with sudo on a gateway's machine, or add --proxy",
+                         joiner->uplink.name);
+}
+
+/* A new invitation takes the way of the uplink that it replaces, or of another to that address. */
+static enum err find_proxy(struct joiner *joiner)
+{
+    const struct documents *all = &joiner->stored.documents;
+    const struct uplink_document *old = &joiner->uplink;
+
+    for (uint32_t i = 0; i < all->count; i++) {
+        const struct document *at = &all->items[i];
+
+        if (parse(joiner, at->name, document_body(at)) == ERR_OK &&
+            (joiner->predecessor != NULL ? at == joiner->predecessor
+                                         : strcmp(old->to, joiner->to) == 0) &&
+            (old->proxy != NULL || old->proxy_secret[0] != '\0')) {
+            joiner->proxy_from = at;
+            return take_stored_proxy(joiner);
+        }
+    }
+    return ERR_OK;
+}
+
+/* A password that nothing uses any more must not stay. The uplink works even if this fails. */
+static void drop_old_proxy(struct joiner *joiner, const char *secret)
+{
+    struct config_edit edit = {{.name = slice_from_text(secret), .drop = true}, CONFIG_ANY_BASE};
+    struct config_outcome outcome;
+
+    if (secret[0] != '\0' && strcmp(secret, joiner->uplink.proxy_secret) != 0 &&
+        strcmp(secret, joiner->uplink.secret) != 0 &&
+        !uplink_document_shares(&joiner->stored.documents, joiner->predecessor, secret) &&
+        client_config_change(joiner->m, &edit, 1, 0, &outcome) != ERR_OK)
+        (void)cli_error("join", 0, "warning: %s is unused, but remains: %s", secret, err_detail());
 }
 
 /* A repeat stores nothing. A secret cannot be read back, so it is not compared. */
@@ -289,7 +346,7 @@ static enum err redeem(struct joiner *joiner)
         err = cli_private_file_write(joiner->pending, token);
     if (err != ERR_OK)
         return err;
-    err = cli_redeem_through(joiner->proxy_url[0] != '\0' ? &joiner->proxy : NULL, joiner->token,
+    err = cli_redeem_through(joiner->proxy.port != 0 ? &joiner->proxy : NULL, joiner->token,
                              &joiner->request, joiner->timeout_ms, &joiner->redeemed);
     if (err != ERR_OK && err != ERR_TIMEOUT && is_new)
         (void)unlink(joiner->pending);
@@ -307,8 +364,7 @@ static void put_key(struct bytes *out, const char *key, struct slice value)
 /* A new invitation keeps what an operator has tuned. */
 static enum err put_tuning(const struct joiner *joiner, struct bytes *out)
 {
-    static const char *const keys[] = {"deletes", "tables", "every", "bytes_per_second", "proxy"};
-    size_t count = sizeof keys / sizeof *keys - (joiner->proxy_url[0] != '\0');
+    static const char *const keys[] = {"deletes", "tables", "every", "bytes_per_second"};
     enum err err = ERR_OK;
 
     /* The default is spelled out, since a gateway of release 0.14.0 has another one. */
@@ -316,7 +372,7 @@ static enum err put_tuning(const struct joiner *joiner, struct bytes *out)
         bytes_put_text(out, "deletes: forward-except-pruning\n");
         return ERR_OK;
     }
-    for (size_t i = 0; i < count && err == ERR_OK; i++) {
+    for (size_t i = 0; i < sizeof keys / sizeof *keys && err == ERR_OK; i++) {
         struct yaml_value value = yaml_config_get(joiner->uplink.root, keys[i]);
 
         if (!yaml_config_has(value))
@@ -329,7 +385,33 @@ static enum err put_tuning(const struct joiner *joiner, struct bytes *out)
     return err;
 }
 
-static enum err put_document(const struct joiner *joiner, struct bytes *out)
+/* That of --proxy, or else the one that was used, or that the predecessor has. */
+static enum err put_proxy(struct joiner *joiner, struct bytes *out)
+{
+    const struct document *from =
+        joiner->proxy_from != NULL ? joiner->proxy_from : joiner->predecessor;
+    const struct uplink_document *old = &joiner->uplink;
+    enum err err;
+
+    if (has_login(joiner)) {
+        bytes_put_text(out, "proxy: {secret: " UPLINK_DOCUMENT_SECRET);
+        bytes_put_text(out, name_of(joiner));
+        bytes_put_text(out, UPLINK_DOCUMENT_PROXY "}\n");
+    } else if (joiner->proxy_url[0] != '\0') {
+        put_key(out, "proxy", slice_from_text(joiner->proxy_url));
+    }
+    if (joiner->proxy_url[0] != '\0' || from == NULL)
+        return ERR_OK;
+    err = parse(joiner, from->name, document_body(from));
+    if (err != ERR_OK || (old->proxy == NULL && old->proxy_secret[0] == '\0'))
+        return err;
+    bytes_put_text(out, "proxy: ");
+    err = yaml_flow_put(yaml_config_get(old->root, "proxy").node, DOCUMENT_SIZE_MAX, out);
+    bytes_put_u8(out, '\n');
+    return err;
+}
+
+static enum err put_document(struct joiner *joiner, struct bytes *out)
 {
     const struct join_response *response = &joiner->redeemed.response;
     const struct identity *node = &joiner->redeemed.node;
@@ -347,13 +429,8 @@ static enum err put_document(const struct joiner *joiner, struct bytes *out)
     bytes_put_text(out, "token: {secret: " UPLINK_DOCUMENT_SECRET);
     bytes_put_text(out, name_of(joiner));
     bytes_put_text(out, "}\n");
-    if (has_login(joiner)) {
-        bytes_put_text(out, "proxy: {secret: " UPLINK_DOCUMENT_SECRET);
-        bytes_put_text(out, name_of(joiner));
-        bytes_put_text(out, UPLINK_DOCUMENT_PROXY "}\n");
-    } else if (joiner->proxy_url[0] != '\0') {
-        put_key(out, "proxy", slice_from_text(joiner->proxy_url));
-    }
+    if (err == ERR_OK)
+        err = put_proxy(joiner, out);
     put_key(out, "invitation", slice_from_text(cli_redeem_id(joiner->token).text));
     put_key(out, "center", (struct slice){node->uri, node->site_at + node->site_size});
     bytes_put_text(out, "ca: |\n  ");
@@ -387,15 +464,21 @@ static enum err store(struct joiner *joiner)
     struct config_outcome outcome = {0};
     struct uplink_record record = {0};
     struct bytes text = {0};
-    enum err err = put_document(joiner, &text);
+    const struct document *old = joiner->predecessor;
+    enum err err = old != NULL ? parse(joiner, old->name, document_body(old)) : ERR_OK;
+    char old_proxy[DOCUMENT_NAME_MAX + 1] = "";
     struct config_edit edits[] = {
-        {{.name = slice_from_text(joiner->name), .body = bytes_text(&text)},
-         joiner->predecessor != NULL ? joiner->predecessor->version : 0},
+        {{.name = slice_from_text(joiner->name)}, old != NULL ? old->version : 0},
         {{.body = slice_from_text(joiner->request.token)}, CONFIG_ANY_BASE},
         {{.body = slice_from_text(joiner->proxy_url)}, CONFIG_ANY_BASE}};
 
+    if (old != NULL)
+        memcpy(old_proxy, joiner->uplink.proxy_secret, sizeof old_proxy);
+    if (err == ERR_OK)
+        err = put_document(joiner, &text);
     if (err == ERR_OK)
         err = parse(joiner, joiner->name, bytes_text(&text));
+    edits[0].edit.body = bytes_text(&text);
     edits[1].edit.name = slice_from_text(joiner->uplink.secret);
     edits[2].edit.name = slice_from_text(joiner->uplink.proxy_secret);
     if (err == ERR_OK)
@@ -406,6 +489,8 @@ static enum err store(struct joiner *joiner)
         err = client_config_change(joiner->m, edits, has_login(joiner) ? 3 : 2, 0, &outcome);
     if (err == ERR_OK && outcome.result == CONFIG_CONFLICT)
         err = err_set(ERR_SEQUENCE, "somebody else has changed %s", joiner->name);
+    if (err == ERR_OK)
+        drop_old_proxy(joiner, old_proxy);
     bytes_fini(&text);
     return err == ERR_OK ? ERR_OK
                          : err_wrap(err, "the center has admitted this site; to finish, run the "
@@ -428,6 +513,8 @@ static enum err join(struct joiner *joiner)
         return err;
     if (joiner->chosen_name != NULL)
         err = choose_name(joiner, joiner->chosen_name, NULL);
+    if (err == ERR_OK && joiner->proxy_url[0] == '\0')
+        err = find_proxy(joiner);
     if (err == ERR_OK)
         err = redeem(joiner);
     if (err == ERR_OK && joiner->chosen_name == NULL)

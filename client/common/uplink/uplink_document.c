@@ -157,3 +157,24 @@ void uplink_document_secrets(const struct documents *all, const struct document 
     }
     yaml_config_free(yaml);
 }
+
+bool uplink_document_shares(const struct documents *all, const struct document *except,
+                            const char *secret)
+{
+    uint32_t count;
+    const struct document *uplinks = documents_with_prefix(all, UPLINK_DOCUMENT_PREFIX, &count);
+    bool is_shared = false;
+
+    for (uint32_t i = 0; i < count && !is_shared; i++) {
+        struct yaml_config *yaml = yaml_config_new();
+        struct uplink_document other;
+
+        is_shared = &uplinks[i] != except &&
+                    (yaml == NULL ||
+                     uplink_document_parse(yaml, uplinks[i].name, document_body(&uplinks[i]),
+                                           &other) != ERR_OK ||
+                     strcmp(other.secret, secret) == 0 || strcmp(other.proxy_secret, secret) == 0);
+        yaml_config_free(yaml);
+    }
+    return is_shared;
+}

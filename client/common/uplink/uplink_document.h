@@ -55,6 +55,10 @@ MUST_CHECK enum err uplink_document_check(const char *name, struct slice body);
 void uplink_document_secrets(const struct documents *all, const struct document *uplink,
                              const struct document *ret_secrets[UPLINK_DOCUMENT_SECRETS]);
 
+/** Whether an uplink in `all` other than `except` names this secret, or cannot be parsed. */
+bool uplink_document_shares(const struct documents *all, const struct document *except,
+                            const char *secret);
+
 /** Read the key `proxy` of an uplink as a URL without a login, or NULL if it is absent. `instead`
  * says in an error where a login belongs. */
 const char *uplink_document_read_proxy(struct yaml_value value, const char *instead);

@@ -72,6 +72,11 @@ def use_everything(site, host, native, web, folder):
         shown = slowly("status", "--json", "--node", address)
         assert len(json.loads(shown.stdout)["nodes"]) == 1 and not json.loads(shown.stdout).get("unreachable"), shown
 
+    def delete():
+        center.admin("write", "--db", "fleet", data="old,n=7 v=0 0\n")
+        done = slowly("delete", "--table", "old", "--where", "n=7", "--yes", "--node", address)
+        assert done.returncode == 0 and "stopped early" not in done.stdout + done.stderr, done
+
     def command(*words, **options):
         return lambda: must(slowly(*words, "--node", address, **options))
 
@@ -81,7 +86,7 @@ def use_everything(site, host, native, web, folder):
     jobs = [join_client, join_uplink, join_gateway, python(address), python(f"https://{host}:{web}{login}"),
             command("write", data="oven t=1 1\n"), command("query", "SELECT * FROM pump"), command("db", "list"),
             command("cluster", "nodes"), command("role", "set", "other", "reader"),
-            status,
+            status, delete,
             lambda: must(run(BIN / "millrace-loadgen", "--nodes", address, "--db", "load", "--series", 10,
                              "--rate", 100, "--duration", "2s", "--verify", timeout=PATIENCE_S))]
     center.admin("db", "create", "load")

@@ -60,8 +60,22 @@ def test_join_the_gateway_and_verify_use_the_proxy_and_keep_its_password_secret(
 
         site.admin("config", "put", "secrets/uplink-hq.proxy", "-", data=proxy.url)
         site.wait_failing("the proxy requires a user")
+        token = site.invitation("--host", address, "--replace")
+        assert "gateway's machine, or add --proxy" in refusal(site.join(token))
         site.admin("uplink", "remove", "hq")
         assert "uplink" not in site.admin("config", "list")
+
+
+def test_a_new_invitation_keeps_the_proxy_and_another_proxy_ends_the_old_password(new_cluster):
+    site = site_with_center(new_cluster)
+    options = "--host", f"hq.invalid:{site.center.node.native}", "--replace"
+    with Hook() as proxy, site.own:
+        must(join(site, site.invitation(*options[:2]), proxy.url.replace("//", "//ann:hunter2@")))
+        proxy.wants_login = False
+        must(join(site, site.invitation(*options), proxy.url))
+        assert ".proxy" not in site.admin("config", "list")
+        must(site.join(site.invitation(*options)))
+        assert proxy.url in site.admin("config", "get", "uplinks/hq")
 
 
 def test_an_uplink_of_the_file_reads_its_proxy_from_another(new_cluster, tmp_path):
