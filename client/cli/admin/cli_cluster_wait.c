@@ -17,6 +17,7 @@
 
 #include "client/cli/admin/cli_cluster.h"
 #include "client/cli/common/cli_size.h"
+#include "client/common/protocol/time_limits.h"
 #include "client/lib/client.h"
 #include "storage/base/clk.h"
 
@@ -283,7 +284,8 @@ int cli_cluster_wait_settled(const char *command, const struct millrace_options 
     size_t at;
     int code;
 
-    waiter.given.timeout_ms = REQUEST_TIMEOUT_MS;
+    /* With no other node to turn to, a request gets all of its time. */
+    waiter.given.timeout_ms = may_leave ? REQUEST_TIMEOUT_MS : TIME_LIMIT_REQUEST_MS;
     code = cli_open(command, &waiter.given, &waiter.m);
     if (code == CLI_OK)
         code = cli_cluster_nodes_fetch(command, waiter.m, &waiter.site);
