@@ -29,6 +29,7 @@
 #include "node/worker/worker.h"
 #include "node/write/mqtt/mqtt_login.h"
 #include "storage/base/cpu.h"
+#include "storage/base/huge.h"
 #include "storage/base/log_line.h"
 #include "storage/base/turnstile.h"
 #include "storage/catalog/pattern.h"
@@ -40,6 +41,8 @@ enum { EXIT_USAGE = 2, EXIT_RESTART = 3, EXIT_NEVER = 4, SETS_MAX = 64 };
  * allocates nothing. Only huge_alloc() gets huge pages, whatever the kernel's setting. */
 extern const char *malloc_conf;
 const char *malloc_conf = "background_thread:true,max_background_threads:1,thp:never";
+
+HUGE_SUSPEND_AT_START;
 
 static const char usage[] =
     "millraced " MILLRACE_VERSION_TEXT ": run one node of a Millrace site\n"
@@ -301,11 +304,9 @@ int main(int argc, char **argv)
     static struct options options;
     struct arguments arguments = {0};
     struct service *service;
+    int code = parse(argc, argv, &arguments);
     enum err err;
-    int code;
 
-    memory_watch_avoid_huge_pages();
-    code = parse(argc, argv, &arguments);
     if (code >= 0)
         return code;
     err = load(&arguments, &options);

@@ -132,12 +132,13 @@ static void reserve_standard_streams(void)
     }
 }
 
+HUGE_SUSPEND_AT_START;
+
 int main(int argc, char **argv)
 {
     static char wants_help[] = "--help";
     int code;
 
-    huge_suspend();
     reserve_standard_streams();
     first_process_take_signals();
     cli_machine_prefer_own_node();

@@ -226,13 +226,14 @@ static int report_good(const char *path)
     return EXIT_SUCCESS;
 }
 
+HUGE_SUSPEND_AT_START;
+
 int main(int argc, char **argv)
 {
     struct arguments arguments = {.config = CONFIG_PATH};
     struct gateway_config config;
     int code = parse(argc, argv, &arguments);
 
-    huge_suspend();
     if (code >= 0)
         return code;
     if (arguments.command != NULL && strcmp(arguments.command, "restore") == 0)

@@ -2,7 +2,6 @@
 
 #include <fcntl.h>
 #include <inttypes.h>
-#include <pthread.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <unistd.h>
@@ -11,7 +10,6 @@
 #include "node/worker/memory.h"
 #include "node/worker/spill.h"
 #include "storage/base/clk.h"
-#include "storage/base/huge.h"
 #include "storage/base/huge_kept.h"
 #include "storage/base/integers.h"
 #include "storage/base/log_line.h"
@@ -26,7 +24,6 @@ enum {
     OVERSIZE_DECAY_MS = 10000, /* As in the other arenas. */
     /* Under a lower memory.limit, a few such blocks are too large a share to keep. */
     OVERSIZE_LIMIT_MIN = 1 << 30,
-    SMALL_STACK_BYTES = 1 << 20, /* Too small for a huge page. */
 };
 
 /* This is jemalloc's control function. It is NULL with another allocator. */
@@ -124,27 +121,6 @@ static void keep_oversize_pages(void)
         (void)mallctl(name, NULL, NULL, &never, sizeof never);
     }
     free(block);
-}
-
-void memory_watch_avoid_huge_pages(void)
-{
-    extern char edata[], end[]; /* The linker's bounds of the zeroed static variables. */
-    bool was_running = false, is_running = false;
-    size_t size = sizeof was_running;
-    pthread_attr_t usual, small;
-
-    huge_avoid(edata, (uintptr_t)end - (uintptr_t)edata);
-    /* jemalloc's thread cannot call thread_begin(), so it starts again with a small stack. */
-    if (mallctl == NULL || pthread_getattr_default_np(&usual) != 0)
-        return;
-    (void)mallctl("background_thread", &was_running, &size, &is_running, size);
-    (void)pthread_attr_init(&small);
-    (void)pthread_attr_setstacksize(&small, SMALL_STACK_BYTES);
-    (void)pthread_setattr_default_np(&small);
-    (void)mallctl("background_thread", NULL, NULL, &was_running, size);
-    (void)pthread_setattr_default_np(&usual);
-    (void)pthread_attr_destroy(&small);
-    (void)pthread_attr_destroy(&usual);
 }
 
 enum err memory_watch_start(uint64_t limit)

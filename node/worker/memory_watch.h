@@ -22,10 +22,6 @@
 #include "storage/base/attrs.h"
 #include "storage/base/err.h"
 
-/** Keep huge pages out of the static variables and the stack of jemalloc's thread, which
- * malloc_conf does not cover. Call it at the start of main(), before any other thread runs. */
-void memory_watch_avoid_huge_pages(void);
-
 /** Start the thread. `limit` is in bytes. ERR_NO_MEMORY: the thread cannot be created. */
 MUST_CHECK enum err memory_watch_start(uint64_t limit);
 /** Nothing can free the memory of connections, so it counts neither as used nor as part of the

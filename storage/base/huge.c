@@ -1,8 +1,11 @@
 #include "storage/base/huge.h"
 
+#include <pthread.h>
 #include <stdatomic.h>
 #include <stdint.h>
+#include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 #include <sys/mman.h>
 #include <sys/prctl.h>
 #include <unistd.h>
@@ -24,10 +27,31 @@ void huge_resume(void)
         (void)prctl(PR_SET_THP_DISABLE, 0L, 0L, 0L, 0L);
 }
 
+/* This covers the static variables and the threads of other libraries too. */
+static void resume_for_new_memory(void)
+{
+    FILE *maps = is_suspended ? fopen("/proc/self/maps", "re") : NULL;
+    char *line = NULL, *rest;
+    size_t capacity = 0;
+
+    while (maps != NULL && getline(&line, &capacity, maps) > 0) {
+        uintptr_t first = strtoul(line, &rest, 16), end = strtoul(rest + 1, &rest, 16);
+
+        if (strncmp(rest, " rw-p ", strlen(" rw-p ")) == 0)
+            huge_avoid((void *)first, end - first);
+    }
+    free(line);
+    if (maps != NULL)
+        (void)fclose(maps);
+    huge_resume();
+}
+
 /* Only a hint: without huge pages everything works, but slower. */
 static void request_huge_pages(void *bytes, size_t size)
 {
-    huge_resume();
+    static pthread_once_t once = PTHREAD_ONCE_INIT;
+
+    (void)pthread_once(&once, resume_for_new_memory);
     (void)madvise(bytes, size, MADV_HUGEPAGE);
 }
 

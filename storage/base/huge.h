@@ -8,8 +8,8 @@
  * Many kernels also give huge pages to memory that has not requested them. The first byte that is
  * touched then takes 2 MiB, and the kernel fills the holes that free() has left. To prevent that:
  *
- *     programs with jemalloc   put "thp:never" into malloc_conf
- *     other programs           call huge_suspend()
+ *     each program             has HUGE_SUSPEND_AT_START
+ *     programs with jemalloc   also put "thp:never" into malloc_conf
  *     the library              calls huge_avoid() for large blocks that may stay nearly empty
  *     each thread              calls thread_begin(), for its stack
  *
@@ -30,9 +30,14 @@ void huge_free(void *bytes, size_t size);
 /** The whole pages within these bytes get no huge pages from now on. */
 void huge_avoid(void *bytes, size_t size);
 
-/** The process gets no huge pages until it first requests some, by which time its memory is large
- * and dense. Call it at the start of main(). A library must not call it. */
+/** The process gets no huge pages until it first requests some, and the memory that it has mapped
+ * by then never does. A library must not call this. */
 void huge_suspend(void);
+
+/** For the file with main(). It calls huge_suspend() even before jemalloc touches its variables and
+ * starts its thread. */
+#define HUGE_SUSPEND_AT_START \
+    __attribute__((used, section(".preinit_array"))) static void (*huge_start)(void) = huge_suspend
 
 /** Undo huge_suspend(), which a program that is executed would inherit. Safe after fork(). */
 void huge_resume(void);

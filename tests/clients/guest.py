@@ -45,9 +45,9 @@ def make_initramfs(root: pathlib.Path, init: pathlib.Path, *programs: str) -> pa
 
 
 def emulator(log: pathlib.Path, memory_mib: int, parameters: str) -> list[Any]:
-    """The command that boots a guest, with these parameters of the kernel."""
-    return ["qemu-system-x86_64", "-m", memory_mib, "-nodefaults", "-no-reboot", "-display", "none",
-            "-serial", f"file:{log}", "-kernel", kernel(),
+    """The command that boots a guest, with these parameters of the kernel. Without RDRAND, it would spin for entropy."""
+    return ["qemu-system-x86_64", "-cpu", "qemu64,+rdrand", "-m", memory_mib, "-nodefaults", "-no-reboot",
+            "-display", "none", "-serial", f"file:{log}", "-kernel", kernel(),
             "-append", f"console=ttyS0 quiet panic=-1 cryptomgr.notests {parameters}"]
 
 

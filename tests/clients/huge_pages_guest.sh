@@ -24,9 +24,9 @@ millrace-gateway --config /gateway.yaml &
 gateway=$!
 millrace-loadgen --series 10 --fields 1 --rate 10 --batch 10 --duration 1h --quiet &
 generator=$!
-{ echo 'pump rpm=1450' && sleep 3600; } | millrace write &
+{ echo 'pump rpm=1450' && sleep 3600; } | millrace write 2>/dev/null &
 cli=$!
-sleep 3
+sleep 2
 
 memory node $node
 memory gateway $gateway
