@@ -32,12 +32,14 @@ status=/proc/$(systemctl show -P MainPID millraced)/status
 own_mib() { awk '/^RssAnon:/ { print int($2 / 1024) }' "$status"; }
 """
 LOAD = """
-millrace db create {name} >/dev/null
+millrace db create {name}
+millrace role set {name} reader,writer --db {name}
+token=$(millrace token add {name})
 goal=$(($(metric shard_points_total) + {values}))
-millrace-loadgen --db {name} --series {series} --fields {fields} --rate {rows} --batch {batch} --duration 1h --quiet \\
-    --max-failed 0 --json load.json >&2 &
+millrace-loadgen --token "$token" --db {name} --series {series} --fields {fields} --rate {rows} --batch {batch} \\
+    --duration 1h --max-failed 0 --quiet --json load.json &
 while kill -0 $! && [ "$(metric shard_points_total)" -lt $goal ]; do own_mib; sleep 1; done >samples
-kill -INT $!
+kill $!
 wait $!
 """
 
