@@ -45,7 +45,7 @@ def make_initramfs(root: pathlib.Path, init: pathlib.Path, *programs: str) -> pa
 
 
 def emulator(log: pathlib.Path, memory_mib: int, parameters: str) -> list[Any]:
-    """The command that boots a guest, with these parameters of the kernel. Without RDRAND, it would spin for entropy."""
+    """The command that boots a guest, with these kernel parameters. Without RDRAND, it would spin for entropy."""
     return ["qemu-system-x86_64", "-cpu", "qemu64,+rdrand", "-m", memory_mib, "-nodefaults", "-no-reboot",
             "-display", "none", "-serial", f"file:{log}", "-kernel", kernel(),
             "-append", f"console=ttyS0 quiet panic=-1 cryptomgr.notests {parameters}"]
