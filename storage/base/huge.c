@@ -10,7 +10,9 @@
 #include <sys/prctl.h>
 #include <unistd.h>
 
-enum { CACHE_LINE = 64, HUGE_PAGE = 2 << 20, PREFAULT_PAGES_MIN = 4 };
+#include "storage/base/attrs.h"
+
+enum { HUGE_PAGE = 2 << 20, PREFAULT_PAGES_MIN = 4 };
 
 static atomic_bool is_suspended;
 
