@@ -27,7 +27,11 @@ fi
 millrace node wait --timeout 5m
 """
 METERS = """
-metric() { curl -sf localhost:7403/metrics | awk "/^millrace_$1[ {]/"' { sum += $NF } END { printf "%d", sum }'; }
+admin() { curl -sSf --cacert /etc/millrace/tls/ca.crt "https://127.0.0.1:7403$1" "${@:2}"; }
+stored() {
+    admin /metrics --oauth2-bearer "$metrics" |
+        awk '/^millrace_shard_points_total/ { n += $2 } END { if (NR) printf "%d", n }'
+}
 status=/proc/$(systemctl show -P MainPID millraced)/status
 own_mib() { awk '/^RssAnon:/ { print int($2 / 1024) }' "$status"; }
 """
@@ -35,10 +39,12 @@ LOAD = """
 millrace db create {name}
 millrace role set {name} reader,writer --db {name}
 token=$(millrace token add {name})
-goal=$(($(metric shard_points_total) + {values}))
+metrics=$(millrace token add {name}-metrics --role reader)
+before=$(stored)
+test -n "$before"
 millrace-loadgen --token "$token" --db {name} --series {series} --fields {fields} --rate {rows} --batch {batch} \\
     --duration 1h --max-failed 0 --quiet --json load.json &
-while kill -0 $! && [ "$(metric shard_points_total)" -lt $goal ]; do own_mib; sleep 1; done >samples
+while kill -0 $! && [ "$(stored)" -lt $((before + {values})) ]; do own_mib; sleep 1; done >samples
 kill $!
 wait $!
 """
@@ -68,7 +74,7 @@ def test_a_row_of_the_sizing_guide_fits_its_limit(debian, series, rate, limit):
     assert sum(map(int, counts.split(",")[-FIELDS:])) == load["acknowledged_points"]
     assert "memory is low" not in debian.run(
         'journalctl "_SYSTEMD_INVOCATION_ID=$(systemctl show -P InvocationID millraced)" | grep .')
-    debian.run(f"curl -sf localhost:7403/ready; millrace db drop {name} --yes")
+    debian.run(METERS + f"admin /ready; millrace db drop {name} --yes")
 
 
 def test_the_tutorial_does_what_it_says(debian):
