@@ -124,7 +124,7 @@ void io_wake(struct io *io)
     pthread_setcancelstate(cancel, NULL);
 }
 
-void io_submit(struct io *io, struct batch *batch)
+void io_enqueue(struct io *io, struct batch *batch)
 {
     atomic_fetch_add_explicit(&io->counts.bytes_pending, batch->bytes, memory_order_relaxed);
     pthread_mutex_lock(&io->mutex);
