@@ -100,11 +100,12 @@ static bool is_stored_id(const struct id_list *list, const char *id)
 /* The rest of the array stays zeroed, as comparisons of brokers need. */
 static void make_id(const struct id_list *list, struct options_broker *broker)
 {
-    int size =
-        snprintf(broker->client_id, CLIENT_ID_MAX, "millrace-%s-%s", list->site, broker->name);
+    char id[sizeof broker->client_id] = "";
+    int size = snprintf(id, CLIENT_ID_MAX, "millrace-%s-%s", list->site, broker->name);
 
-    for (uint32_t number = 2; is_stored_id(list, broker->client_id); number++)
-        (void)snprintf(broker->client_id + size, 12, ".%u", number);
+    for (uint32_t number = 2; is_stored_id(list, id); number++)
+        (void)snprintf(id + size, 12, ".%u", number);
+    memcpy(broker->client_id, id, sizeof id);
 }
 
 static void put_id(const char *name, uint64_t target, const char *id, struct bytes *out)
