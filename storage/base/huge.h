@@ -37,7 +37,8 @@ void huge_suspend(void);
 /** For the file with main(). It calls huge_suspend() even before jemalloc touches its variables and
  * starts its thread. */
 #define HUGE_SUSPEND_AT_START \
-    __attribute__((used, section(".preinit_array"))) static void (*huge_start)(void) = huge_suspend
+    __attribute__((used, section(".preinit_array"))) void (*huge_start)(void) = huge_suspend
+extern void (*huge_start)(void);
 
 /** Undo huge_suspend(), which a program that is executed would inherit. Safe after fork(). */
 void huge_resume(void);
