@@ -205,16 +205,20 @@ class Site(Server):
         statuses = json.loads(must(self.cluster.nodes[0].run("status", "--json")))["nodes"]
         return [sum(shard[key] for shard in status["shards"]) for status in statuses]
 
+    def prepare_seals(self) -> None:
+        """Create the table that seal() needs, and seal."""
+        must(self.cluster.nodes[0].run("write", "-", data="seals,id=a v=1\n"))
+        self.seal()
+
     def seal(self) -> None:
-        """A delete seals all shards, even if it removes nothing. The table is that of cost_of_a_value()."""
+        """A delete seals all shards, even if it removes nothing."""
         must(self.cluster.nodes[0].run("delete", "--table", "seals", "--where", "id=none", "--yes"))
         self.settle()  # Requests for the status would add to the CPU time.
         wait_until(lambda: max(self.totals("head_bytes")) < AUDIT_BYTES, "the shards do not seal", pause_max=0.5)
 
     def cost_of_a_value(self, write: Callable[[], dict[str, Any]]) -> dict[str, float]:
         """Write and seal a load, which returns its summary. Bytes are those of one node, and CPU time that of all."""
-        must(self.cluster.nodes[0].run("write", "-", data="seals,id=a v=1\n"))
-        self.seal()
+        self.prepare_seals()
         size, cpu_s = max(self.totals("segment_bytes")), self.cpu_seconds()
         summary = write()
         self.seal()

@@ -4,7 +4,7 @@
     report.py                   build the release, measure every section, and write the three files
     report.py --resume          the same, but only the sections that lack a result for this commit
     report.py --only NAME...    measure these sections again, and keep the results of the others
-    report.py --alone NAME      measure only transactions, tsbs, shapes or mixed, and replace its passages
+    report.py --alone NAME      measure only transactions, tsbs, shapes, mixed or jobs, and replace its passages
     report.py --render          write the files from the saved results, without measuring
     report.py --trial BIN DIR   try any of the above with short runs and the programs in BIN; write only into DIR
 
@@ -21,18 +21,22 @@ import subprocess
 import sys
 import tempfile
 import time
-from typing import Any
+from typing import Any, Iterable
 
 import report_page
 from queries.loads import LOADS
+from report_jobs import JOBS_SECTION
 from report_text import PEERS
 from report_tsbs import TSBS
 
 HERE = pathlib.Path(__file__).resolve().parent
 ROOT = HERE.parents[1]
+ARROW_PYTHON = ROOT / "build/arrow/bin/python"
 PAGE, QUERIES, README = OUTPUTS = "docs/reference/benchmarks.md", "docs/reference/benchmarks.csv", "README.md"
-SECTIONS = [*report_page.WRITES, TSBS, report_page.MIXED, "failover", "quiet", *LOADS, "disk"]
-WITHOUT_PEERS = report_page.TRANSACTIONS, report_page.MIXED
+SECTIONS = [*report_page.WRITES, TSBS, report_page.MIXED, "failover", "quiet", *LOADS, JOBS_SECTION, "disk"]
+# The sections that need only some of the peers.
+PEERS_ALONE: dict[str, Iterable[str]] = {report_page.TRANSACTIONS: [], report_page.MIXED: [],
+                                         JOBS_SECTION: ["prometheus"]}
 SIZE, TRIAL_SIZE = {"seconds": 10, "warmup": 2, "scale": 3}, {"seconds": 1, "warmup": 1, "scale": 1}
 
 Setup = dict[str, Any]  # What was measured, where and how. All results of a page have the same.
@@ -61,10 +65,11 @@ def clean_commit() -> str:
     return output_of("git", "rev-parse", "--short=8", "HEAD")
 
 
-def peer_versions() -> dict[str, str]:
-    """Of the peers that are in PATH."""
+def peer_versions(names: Iterable[str]) -> dict[str, str]:
+    """Of those that are in PATH."""
     versions = {}
-    for name, peer in PEERS.items():
+    for name in names:
+        peer = PEERS[name]
         if not shutil.which(peer.program):
             print(f"warning: {peer.program} is not in PATH, so the page will lack {peer.title}", file=sys.stderr)
             continue
@@ -107,9 +112,12 @@ def measure(options: argparse.Namespace, programs: pathlib.Path, results: pathli
     """Write results/NAME.json for each section that succeeds."""
     size = TRIAL_SIZE if options.trial else SIZE
     setup: Setup = {"commit": "trial" if options.trial else clean_commit(),
-                    "peers": {} if options.alone in WITHOUT_PEERS else peer_versions(),
+                    "peers": peer_versions(PEERS_ALONE.get(options.alone, PEERS)),
                     "recordings": bool(options.recordings), **machine(), **size}
-    targets = ["millraced", "millrace_cli", "millrace-loadgen"] if options.alone else ["programs"]
+    has_jobs = JOBS_SECTION in (options.only or SECTIONS)
+    targets = ["millraced", "millrace_cli", "millrace-loadgen"] if options.alone and not has_jobs else ["programs"]
+    if has_jobs and not ARROW_PYTHON.exists():
+        sys.exit(f"The section {JOBS_SECTION} needs {ARROW_PYTHON}: run tests/support/install_deps.sh arrow.")
     if not options.trial and not (
             run_logged(["cmake", "--preset", "release"], results / "configure.out")
             and run_logged(["cmake", "--build", "--preset", "release", "--target", *targets], results / "build.out")):

@@ -8,6 +8,7 @@ import io
 from typing import Any, NamedTuple, Sequence, Union
 
 from queries.loads import LOADS
+from report_jobs import JOBS_SECTION, Jobs
 from report_text import (MARGIN, OWN, PEERS, SINGLE, TITLES, WRITE_TITLES, Block, Contest, Table, caption, extremes,
                          listed, markdown, marked, ms, number, ranked, rate, replaced, score, with_headline,
                          with_section)
@@ -229,8 +230,8 @@ class Mixed:
         return text
 
 
-ALONE: dict[str, Union[type[Transactions], type[Tsbs], type[Shapes], type[Mixed]]] = {
-    TRANSACTIONS: Transactions, TSBS: Tsbs, SHAPES: Shapes, MIXED: Mixed}
+ALONE: dict[str, Union[type[Transactions], type[Tsbs], type[Shapes], type[Mixed], type[Jobs]]] = {
+    TRANSACTIONS: Transactions, TSBS: Tsbs, SHAPES: Shapes, MIXED: Mixed, JOBS_SECTION: Jobs}
 
 
 class Report:
@@ -400,9 +401,9 @@ class Report:
             day then takes more than the table shows."""]
 
     def page(self) -> str:
-        first, tsbs, shapes, mixed = (self.alone[name].section() for name in (TRANSACTIONS, TSBS, SHAPES, MIXED))
+        first, tsbs, shapes, mixed, jobs = (passage.section() for passage in self.alone.values())
         return markdown([*self.environment(), *first, *tsbs, *self.writes(), *shapes, *self.failover(),
-                         *self.quiet_site(), *self.query_times(), *mixed, *self.disk_space()])
+                         *self.quiet_site(), *self.query_times(), *mixed, *jobs, *self.disk_space()])
 
     def queries_csv(self) -> str:
         text = io.StringIO()

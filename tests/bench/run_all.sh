@@ -28,12 +28,12 @@ run() {
 mkdir -p "$results"
 cmake --preset release >"$results/build.log"
 cmake --build --preset release --target programs bench.echo bench.codec bench.scan bench.catalog bench.years \
-    bench.payload bench.store bench.log bench.line_protocol bench.copy >>"$results/build.log"
+    bench.payload bench.store bench.log bench.line_protocol >>"$results/build.log"
+tests/support/install_deps.sh arrow prometheus >>"$results/build.log"
 git describe --always --dirty >"$results/commit.txt"
 
 run history tests/bench/run peers.history $bin
 run promql tests/bench/run peers.promql $bin
-run frames tests/bench/run peers.frames $bin
 run trickle tests/bench/run peers.trickle $bin --only site budget victoria-metrics
 run ingest tests/bench/run bench_ingest $bin
 run floors tests/bench/run peers.floors $bin --seconds 2
@@ -67,7 +67,7 @@ run restart tests/bench/run bench_restart $bin --rounds 6
 run start tests/bench/run bench_start $bin --rounds 3
 run tls tests/bench/run bench_tls $bin --rounds 5 --seconds 2
 run delete tests/bench/run bench_delete $bin
-run rewrite tests/bench/run bench_rewrite $bin
+run plant tests/bench/run jobs.run $bin --shape plant
 run drop tests/bench/run bench_drop $bin
 run rows tests/bench/run bench_rows $bin
 run codec $bin/bench.codec

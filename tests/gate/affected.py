@@ -118,7 +118,7 @@ SUBJECTS = {
     "node/write": "concepts/types write/line_ports write/many_tables write/opentelemetry write/prometheus "
                   "write/reasons write/times write/workers",
     "node/write/mqtt": "clients/crowd write/mqtt_* write/sparkplug",
-    "tests/bench": "start/benchmark_page",
+    "tests/bench": "clients/benchmark_jobs start/benchmark_page",
     "tests/gate": "gate/*",
     "tests/golden/sites": "operate/stored_sites",
     "tests/harness": "start/harness",

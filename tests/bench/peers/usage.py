@@ -1,5 +1,4 @@
-"""What a server's process has used so far, as Linux reports it in /proc."""
-import os
+"""What a server's process has used so far, as Linux reports it."""
 import pathlib
 import time
 from typing import NamedTuple
@@ -23,11 +22,14 @@ def number_in(file: pathlib.Path, name: str) -> int:
     return int(file.read_text().split(f"\n{name}:")[1].split()[0])
 
 
+def cpu_seconds(pid: int) -> float:
+    """Of all its threads, and finer than the ticks in /proc. The clock's ID is that of clock_getcpuclockid(3)."""
+    return time.clock_gettime(~pid << 3 | 2)
+
+
 def usage_of(pid: int) -> Usage:
     process = pathlib.Path(f"/proc/{pid}")
-    ticks = (process / "stat").read_text().rsplit(")")[-1].split()[11:13]
-    return Usage(time.monotonic(), sum(map(int, ticks)) / os.sysconf("SC_CLK_TCK"),
-                 number_in(process / "io", "write_bytes"),
+    return Usage(time.monotonic(), cpu_seconds(pid), number_in(process / "io", "write_bytes"),
                  sum(number_in(status, "voluntary_ctxt_switches") for status in process.glob("task/*/status")))
 
 

@@ -4,9 +4,12 @@ import functools
 import json
 import pathlib
 import signal
+import subprocess
+import tempfile
 from typing import Any, Callable
 
 from queries.loads import LOADS
+from report_jobs import JOBS_SECTION
 from report_page import MIXED, SHAPES, WRITES
 from report_tsbs import TSBS
 
@@ -16,9 +19,19 @@ from .servers import Plan
 from .tsbs import tsbs
 from .writes import failover, mixed, quiet, rates, shapes
 
+
+def jobs(plan: Plan) -> dict[str, Any]:
+    """They need another Python, and so their own process. A trial has the scale 1."""
+    with tempfile.NamedTemporaryFile("r") as figures:
+        subprocess.run([str(pathlib.Path(__file__).parents[1] / "run"), "jobs.run", str(plan.programs), "--json",
+                        figures.name, f"--interval={plan.seconds}", f"--scale={1 if plan.scale > 1 else 0.01}"],
+                       check=True)
+        return dict(json.load(figures))
+
+
 SECTIONS: dict[str, Callable[[Plan], dict[str, Any]]] = {
     **{name: functools.partial(rates, name) for name in WRITES}, SHAPES: shapes, TSBS: tsbs, MIXED: mixed,
-    "failover": failover, "quiet": quiet, "disk": disk,
+    JOBS_SECTION: jobs, "failover": failover, "quiet": quiet, "disk": disk,
     **{name: functools.partial(query_times, name) for name in LOADS}}
 
 

@@ -39,7 +39,7 @@ class ManagedNode(Millrace):
 
     def __enter__(self) -> Server:
         with contextlib.ExitStack() as resources:
-            site = resources.enter_context(managed_site(self.programs, nodes=1))
+            self.site = site = resources.enter_context(managed_site(self.programs, nodes=1))
             node = site.cluster.nodes[0]
             must(node.run("db", "create", "bench"))
             token = must(node.run("token", "add", "bench", "--role", "admin")).strip()

@@ -75,6 +75,19 @@ def test_the_passages_on_tsbs_name_each_loss(passages):
     assert "Of the 12 queries that both run, one node wins 1 and loses 1; three nodes win 0 and lose 0." in readme
 
 
+def test_only_the_passage_on_jobs_changes(passages):
+    page = importlib.import_module("report_jobs")
+    figures = {"versions": {"duckdb": "1.1", "pandas": "2.2", "pyarrow": "3.3"},
+               "jobs": dict.fromkeys(page.JOBS, {"cpu_s": 1.2345, "yardstick_s": 0.5})}
+    old = (ROOT / check_figures.PAGE).read_text()
+    new = page.Jobs({**SETUP, "peers": {"prometheus": "4.4"}}, figures).page(old)
+    start, end = "## Imports, exports", "## Disk space"
+    assert (old.split(start)[0], old.split(end)[1]) == (new.split(start)[0], new.split(end)[1])
+    assert "| `export` as CSV | 1,230 ms | DuckDB writes CSV | 500 ms | 2.5 |" in new
+    assert "DuckDB 1.1, pandas 2.2 and pyarrow 3.3" in " ".join(new.split())
+    assert "this run lacks Prometheus" in " ".join(page.Jobs({**SETUP, "peers": {}}, figures).page(old).split())
+
+
 def test_a_page_without_the_passage_is_an_error(passages):
     with pytest.raises(SystemExit, match="has 0 passages"):
         passages.page("# Benchmarks\n")
