@@ -56,15 +56,9 @@ static void print_value(const struct gateway_field *field, const uint16_t *words
         fputs("none", stdout);
     } else if (value.type == FIELD_STRING) {
         printf("\"%s\"", quote(value.text).text);
-    } else if (value.type == FIELD_FLOAT) {
-        number_text_float_g(float_from_bits(value.bits), text);
-        fputs(text, stdout);
-    } else if (value.type == FIELD_BOOL) {
-        fputs(value.bits != 0 ? "true" : "false", stdout);
-    } else if (value.type == FIELD_UINT) {
-        printf("%" PRIu64, value.bits);
     } else {
-        printf("%" PRId64, (int64_t)value.bits);
+        *number_text_value(text, value.type, value.bits) = '\0';
+        fputs(text, stdout);
     }
 }
 

@@ -2,7 +2,6 @@
 
 #include <pthread.h>
 #include <stdatomic.h>
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -195,18 +194,24 @@ static inline void shift_digits(char *at, int by)
     memcpy(at + by, digits, sizeof digits);
 }
 
-static inline char *put_decimal(char *at, uint64_t digits, int power, bool exponents)
+/* Which floats get an exponent: none, those that do in Go's JSON, or those that do with "%.15g". */
+enum spelling { SPELLING_PLAIN, SPELLING_JSON, SPELLING_PRINTF };
+
+static inline char *put_decimal(char *at, uint64_t digits, int power, enum spelling spelling)
 {
     char *end = number_text_uint(at, digits);
     int count = (int)(end - at), whole = count + power;
 
-    if (exponents && (whole < -5 || whole > 21)) {
+    if (spelling == SPELLING_PRINTF ? whole < -3 || (whole > 15 && power > 0)
+                                    : spelling == SPELLING_JSON && (whole < -5 || whole > 21)) {
         shift_digits(at + 1, 1);
         at[1] = '.';
         end += count > 1;
         *end++ = 'e';
-        *end = '+';
-        return number_text_int(end + (whole > 0), whole - 1);
+        *end++ = whole > 0 ? '+' : '-';
+        *end = '0';
+        end += spelling == SPELLING_PRINTF && abs(whole - 1) < 10;
+        return number_text_int(end, abs(whole - 1));
     }
     if (power >= 0) {
         for (; power > 0; power--)
@@ -234,7 +239,7 @@ static inline char *put_few_decimals(char *at, uint64_t size)
     double number;
 
     memcpy(&number, &size, sizeof number);
-    if (number >= 1e9)
+    if (number >= 1e9 || (number < 1e-4 && size != 0))
         return NULL;
     digits = (uint64_t)(int64_t)(number * (double)E6 + 0.5);
     if ((double)(int64_t)digits / (double)E6 != number)
@@ -249,14 +254,12 @@ static inline char *put_few_decimals(char *at, uint64_t size)
     return at + 9 - __builtin_clzll(decimals) / 8;
 }
 
-char *number_text_float(char *at, uint64_t bits, bool exponents)
+static inline char *put_finite(char *at, uint64_t bits, enum spelling spelling)
 {
     uint64_t size = bits << 1 >> 1, digits;
     char *end;
     int power;
 
-    if (!number_text_is_finite(bits))
-        return stpcpy(at, bits << 12 != 0 ? "NaN" : bits == size ? "+Inf" : "-Inf");
     *at = '-';
     at += bits >> 63;
     end = put_few_decimals(at, size);
@@ -269,30 +272,38 @@ char *number_text_float(char *at, uint64_t bits, bool exponents)
         digits = drop_zeros(digits, 100, 2, &power);
         digits = drop_zeros(digits, 10, 1, &power);
     }
-    return put_decimal(at, digits, power, exponents);
+    return put_decimal(at, digits, power, spelling);
 }
 
-/* 15, or more if no text with fewer digits reads back as the number. */
-static int digits_needed(double number)
+char *number_text_float(char *at, uint64_t bits, bool exponents)
 {
-    uint64_t size, digits;
-    int power;
-
-    memcpy(&size, &number, sizeof size);
-    size = size << 1 >> 1;
-    if (size == 0 || !number_text_is_finite(size))
-        return 15;
-    digits = shortest(size, &power);
-    return digits % 10 == 0 ? 15 : 15 + (digits >= E8 * E8 / 10) + (digits >= E8 * E8);
+    if (!number_text_is_finite(bits))
+        return stpcpy(at, bits << 12 != 0 ? "NaN" : bits >> 63 == 0 ? "+Inf" : "-Inf");
+    return put_finite(at, bits, exponents ? SPELLING_JSON : SPELLING_PLAIN);
 }
 
-void number_text_float_g(double number, char out[static NUMBER_TEXT_SIZE])
+char *number_text_value(char *at, enum field_type type, uint64_t bits)
 {
-    for (int digits = digits_needed(number);; digits++) {
-        (void)snprintf(out, NUMBER_TEXT_SIZE, "%.*g", digits, number);
-        if (digits == 17 || strtod(out, NULL) == number)
-            return;
-    }
+    if (type == FIELD_FLOAT && number_text_is_finite(bits))
+        return put_finite(at, bits, SPELLING_PRINTF);
+    if (type == FIELD_FLOAT)
+        return stpcpy(stpcpy(at, bits >> 63 ? "-" : ""), bits << 12 != 0 ? "nan" : "inf");
+    if (type == FIELD_BOOL)
+        return stpcpy(at, bits != 0 ? "true" : "false");
+    return type == FIELD_INT ? number_text_int(at, (int64_t)bits) : number_text_uint(at, bits);
+}
+
+void number_text_put(struct bytes *out, struct slice before, enum field_type type, uint64_t bits)
+{
+    char *at = number_text_reserve(out, before.size + NUMBER_TEXT_VALUE_SIZE);
+
+    if (at == NULL)
+        return;
+    if (before.size == 1)
+        *at = *before.data;
+    else if (before.size > 0)
+        memcpy(at, before.data, before.size);
+    out->size = (size_t)(number_text_value(at + before.size, type, bits) - (char *)out->data);
 }
 
 /* ---- Times --------------------------------------------------------------------------------- */

@@ -1,19 +1,19 @@
 /*
  * number_text.h - formats numbers and timestamps as text.
  *
- * The functions that take `at` are for query responses, and match the output of Go. Each writes at
- * `at` and returns the end of its text, which has no NUL. It may use all NUMBER_TEXT_CAPACITY bytes
- * from `at` on. The functions that take `out` write a C string. None allocates memory.
+ * The functions that take `at` write there, and return the end of their text, which has no NUL.
+ * They may use all NUMBER_TEXT_VALUE_SIZE bytes from `at` on, and number_text_float() all
+ * NUMBER_TEXT_CAPACITY. Except for number_text_value(), they match the output of Go.
  *
  * Thread   Any.
  */
 #ifndef STORAGE_TEXT_NUMBER_TEXT_H
 #define STORAGE_TEXT_NUMBER_TEXT_H
 
-#include <stdbool.h>
-#include <stdint.h>
+#include "storage/base/bytes.h"
+#include "storage/base/types.h"
 
-enum { NUMBER_TEXT_CAPACITY = 384, NUMBER_TEXT_SIZE = 32 };
+enum { NUMBER_TEXT_CAPACITY = 384, NUMBER_TEXT_VALUE_SIZE = 40, NUMBER_TEXT_SIZE = 32 };
 
 char *number_text_uint(char *at, uint64_t value);
 char *number_text_int(char *at, int64_t value);
@@ -32,6 +32,23 @@ char *number_text_near(char *at, int64_t value, struct number_text_prefix *prefi
  * `exponents`, one below 1e-6 or from 1e+21 on is written like these. */
 char *number_text_float(char *at, uint64_t bits, bool exponents);
 
+/** A number or a boolean as the CLI and line protocol spell it. A float has the fewest digits that
+ * read back the same, in the layout of "%.15g": 0.0001, 1e-05, 1e+15, nan, -inf. */
+char *number_text_value(char *at, enum field_type type, uint64_t bits);
+/** Append `before`, and then such a value. A failed allocation sets `out->failed`. */
+void number_text_put(struct bytes *out, struct slice before, enum field_type type, uint64_t bits);
+
+/** Reserve `size` bytes after the end of `out`. Returns the first, or NULL if there is no memory. */
+static inline char *number_text_reserve(struct bytes *out, size_t size)
+{
+    if (out->capacity - out->size < size) {
+        if (bytes_add(out, size) == NULL)
+            return NULL;
+        out->size -= size;
+    }
+    return (char *)out->data + out->size;
+}
+
 static inline bool number_text_is_finite(uint64_t bits)
 {
     return (bits >> 52 & 0x7ff) != 0x7ff;
@@ -49,8 +66,5 @@ char *number_text_time(char *at, int64_t ns, int32_t offset_s, struct number_tex
 /** RFC 3339 in UTC, with as many decimals as `ns` needs, which is less than a second. The text is
  * empty outside the years 0 to 9999, and a year before 1000 has no leading zeros. */
 void number_text_utc(int64_t unix_s, uint32_t ns, char out[static NUMBER_TEXT_SIZE]);
-
-/** A float as "%g" prints it, with the first of 15, 16 and 17 digits that reads back the same. */
-void number_text_float_g(double number, char out[static NUMBER_TEXT_SIZE]);
 
 #endif

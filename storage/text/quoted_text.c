@@ -58,12 +58,28 @@ void quoted_text_csv(struct bytes *out, char prefix, struct slice text)
     bytes_put_u8(out, '"');
     if (prefix != '\0')
         bytes_put_u8(out, (uint8_t)prefix);
-    for (size_t i = 0; i < text.size; i++) {
-        if (text.data[i] == '"')
-            bytes_put_u8(out, '"');
-        bytes_put_u8(out, (uint8_t)text.data[i]);
+    for (const char *quote; text.size > 0 && (quote = memchr(text.data, '"', text.size)) != NULL;) {
+        size_t size = (size_t)(quote + 1 - text.data);
+
+        bytes_put(out, text.data, size);
+        bytes_put_u8(out, '"');
+        text = (struct slice){quote + 1, text.size - size};
     }
+    bytes_put(out, text.data, text.size);
     bytes_put_u8(out, '"');
+}
+
+void quoted_text_csv_if_needed(struct bytes *out, char separator, struct slice text)
+{
+    for (size_t i = 0; i < text.size; i++) {
+        char byte = text.data[i];
+
+        if (byte == separator || (byte <= '"' && (byte == '"' || byte == '\n' || byte == '\r'))) {
+            quoted_text_csv(out, '\0', text);
+            return;
+        }
+    }
+    bytes_put(out, text.data, text.size);
 }
 
 void quoted_text_influxql(struct bytes *out, char mark, struct slice text)

@@ -20,6 +20,8 @@ void quoted_text_json_raw(struct bytes *out, struct slice text);
 
 /** A quoted cell (RFC 4180). `prefix`, unless it is NUL, is inserted after the opening quote. */
 void quoted_text_csv(struct bytes *out, char prefix, struct slice text);
+/** A cell that is quoted only if it has a separator, a quote or a line break. */
+void quoted_text_csv_if_needed(struct bytes *out, char separator, struct slice text);
 
 /** An InfluxQL name if `mark` is a double quote, or a string if it is a single one. */
 void quoted_text_influxql(struct bytes *out, char mark, struct slice text);

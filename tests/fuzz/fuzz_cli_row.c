@@ -29,15 +29,12 @@ static void print(struct cli_row_printer *printer)
 
     for (uint32_t i = 0; i < line.field_count; i++) {
         fields[i] = (struct cli_row_field){line.fields[i].name, line.fields[i].type};
-        cells[i] = (struct cli_row_cell){true, line.fields[i].bits, line.fields[i].text};
+        cells[i] = (struct cli_row_cell){i, line.fields[i].bits, line.fields[i].text};
     }
     CHECK(cli_row_fields(printer, fields, line.field_count));
-    CHECK(cli_row_print(printer, &(struct cli_row){.database = {"", 0},
-                                                   .table = line.table,
-                                                   .tags = line.tags,
-                                                   .tag_count = line.tag_count,
-                                                   .cells = cells,
-                                                   .time_ns = line.time_ns}));
+    CHECK(cli_row_series(printer,
+                         &(struct cli_row_series){{"", 0}, line.table, line.tags, line.tag_count}));
+    CHECK(cli_row_print(printer, line.time_ns, cells, line.field_count));
 }
 
 static enum err no_tags(void *ctx, struct slice table, struct bytes *out)

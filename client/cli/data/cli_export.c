@@ -66,8 +66,6 @@ static const char usage[] =
     "  millrace export | zstd > all.lp.zst\n"
     "\n" CLI_EXIT_HELP;
 
-enum { BUFFER_SIZE = 1 << 20 };
-
 struct export
 {
     struct cli_select select; /* select.table may be NULL: all tables. */
@@ -357,7 +355,7 @@ static int export_file(struct export *export)
     if (cli_output_open(export->path, &output) != ERR_OK)
         return cli_error("export", CLI_FAILED, "%s", err_detail());
     export->printer.out = output.stream;
-    (void)setvbuf(output.stream, NULL, _IOFBF, BUFFER_SIZE);
+    cli_rows_buffer(output.stream);
     code = export_all(export);
     if (code != CLI_OK)
         cli_output_abort(&output);
@@ -380,7 +378,7 @@ static int run(struct export *export)
         code = export_file(export);
     } else {
         export->printer.out = stdout;
-        (void)setvbuf(stdout, NULL, _IOFBF, BUFFER_SIZE);
+        cli_rows_buffer(stdout);
         code = export_all(export);
         if (fflush(stdout) != 0 && code == CLI_OK)
             code = cannot("standard output");
@@ -424,7 +422,7 @@ static int check(struct export *export)
 
 int cli_export_run(int argc, char **argv, const struct cli_export_backups *backups)
 {
-    static struct export export = {.query = {.timeout_ms = 120000, .again_ms = 10000}};
+    static struct export export;
     const struct cli_option options[] = {
         CLI_SELECT_OPTIONS(&export.select),
         {"backup", .text = &export.backup},
@@ -437,6 +435,7 @@ int cli_export_run(int argc, char **argv, const struct cli_export_backups *backu
     };
     int code;
 
+    export.query = (struct millrace_query){.timeout_ms = 120000, .again_ms = 10000};
     export.backups = backups;
     cli_select_init(&export.select, "export");
     code = cli_option_parse("export", usage, options, &argc, &argv);

@@ -264,20 +264,17 @@ static struct cli_plot_options plot_options(const struct arguments *arguments)
     return plot;
 }
 
-static void print(const struct arguments *arguments, struct millrace_result *result)
+/* Returns false if memory is short. */
+static bool print(const struct arguments *arguments, struct millrace_result *result)
 {
     struct cli_plot_options plot = plot_options(arguments);
+    struct cli_print_run run = {.verbatim = arguments->raw, .colours = plot.colours};
 
-    if (strcmp(arguments->format, "plot") == 0) /* In a plot, time runs from left to right. */
-        result_cut(result, arguments->options.descending, 0);
-    if (strcmp(arguments->format, "csv") == 0)
-        cli_print_csv_part(stdout, result, &(struct cli_print_run){.verbatim = arguments->raw});
-    else if (strcmp(arguments->format, "json") == 0)
-        cli_print_json(stdout, result);
-    else if (strcmp(arguments->format, "plot") == 0)
-        cli_plot(stdout, result, &plot);
-    else
-        cli_print_table(stdout, result, plot.colours);
+    if (strcmp(arguments->format, "plot") != 0)
+        return cli_print_result(stdout, arguments->format, result, &run);
+    result_cut(result, arguments->options.descending, 0); /* Time runs from left to right. */
+    cli_plot(stdout, result, &plot);
+    return true;
 }
 
 static void note_typos(struct millrace *m, const struct arguments *arguments,
@@ -310,10 +307,8 @@ static int run(const struct arguments *arguments)
         return code;
     got = query_ordered(m, &arguments->query, &arguments->options, &result);
     if (got == MILLRACE_OK) {
-        if (cli_print_name_columns(result))
-            print(arguments, result);
-        else
-            code = cli_error("query", CLI_FAILED, "out of memory for the column names");
+        if (!cli_print_name_columns(result) || !print(arguments, result))
+            code = cli_error("query", CLI_FAILED, "out of memory for the output");
         note_typos(m, arguments, result);
         if (millrace_result_stale_ms(result) == UINT64_MAX)
             cli_error("query", 0,
@@ -323,7 +318,7 @@ static int run(const struct arguments *arguments)
             cli_error("query", 0, "the result may be stale by up to %llu ms",
                       (unsigned long long)millrace_result_stale_ms(result));
         millrace_result_free(result);
-        if (fflush(stdout) != 0)
+        if (fflush(stdout) != 0 || ferror(stdout))
             code = cli_error("query", CLI_FAILED, "standard output cannot be written");
     } else {
         code = cli_failed("query", m, got);

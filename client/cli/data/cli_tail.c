@@ -212,6 +212,7 @@ static int follow(struct tail *tail)
     sigaction(SIGINT, &action, NULL);
     sigaction(SIGTERM, &action, NULL);
     tail->printer.out = stdout;
+    cli_rows_buffer(stdout);
     tail->printer.cleans = isatty(STDOUT_FILENO);
     tail->committed_ns = clk_now_ns();
     while (code == CLI_OK && !last)
@@ -298,7 +299,7 @@ static int check(struct tail *tail)
 
 int cli_tail(int argc, char **argv)
 {
-    static struct tail tail = {.every_ns = 100 * NS_PER_MS};
+    static struct tail tail;
     const struct cli_option options[] = {
         CLI_CONNECT_OPTIONS(&tail.select.connect),
         {"table", .text = &tail.select.table},
@@ -317,6 +318,7 @@ int cli_tail(int argc, char **argv)
     };
     int code;
 
+    tail.every_ns = 100 * NS_PER_MS;
     cli_select_init(&tail.select, "tail");
     code = cli_option_parse("tail", usage, options, &argc, &argv);
     if (code == CLI_OK && argc > 0)

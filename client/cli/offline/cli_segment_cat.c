@@ -217,31 +217,26 @@ static enum err read_fields(struct cat *cat, uint32_t chunk)
 static enum err print_row(struct cat *cat, uint32_t at)
 {
     const struct segment_table *table = cat->cursor.table;
-    bool any = false;
+    uint32_t count = 0;
 
     for (uint32_t i = 0; i < table->field_count; i++) {
         struct cat_field *field = &cat->fields[i];
-        struct cli_row_cell *cell = &cat->cells[i];
+        struct cli_row_cell *cell = &cat->cells[count];
 
         while (field->next < field->end && cat->rows[field->next] < at)
             field->next++;
-        *cell = (struct cli_row_cell){0};
-        if (field->next < field->end && cat->rows[field->next] == at)
-            *cell = (struct cli_row_cell){.present = true, .bits = cat->values[field->next]};
-        if (cell->present && table->fields[i].type == FIELD_STRING)
+        if (field->next == field->end || cat->rows[field->next] != at)
+            continue;
+        *cell = (struct cli_row_cell){.field = i, .bits = cat->values[field->next]};
+        if (table->fields[i].type == FIELD_STRING)
             cell->text =
                 (struct slice){field->text + (uint32_t)cell->bits, (size_t)(cell->bits >> 32)};
-        any |= cell->present;
+        count++;
     }
-    if (!any) /* All values of the row were in damaged columns. */
+    if (count == 0) /* All values of the row were in damaged columns. */
         return ERR_OK;
     cat->options->limit--;
-    if (!cli_row_print(&cat->printer, &(struct cli_row){.database = cat->parts.database,
-                                                        .table = cat->parts.table,
-                                                        .tags = cat->parts.tags,
-                                                        .tag_count = cat->parts.tag_count,
-                                                        .cells = cat->cells,
-                                                        .time_ns = cat->times_ns[at]}))
+    if (!cli_row_print(&cat->printer, cat->times_ns[at], cat->cells, count))
         return err_set(ERR_NO_MEMORY, "a row");
     return ERR_OK;
 }
@@ -253,6 +248,10 @@ static enum err print_chunk(struct cat *cat, uint32_t chunk)
 
     for (uint32_t run = 0; run < cat->cursor.chunks[chunk].runs && err == ERR_OK; run++) {
         find_series(cat, cat->ids[run]);
+        if (!cli_row_series(&cat->printer,
+                            &(struct cli_row_series){cat->parts.database, cat->parts.table,
+                                                     cat->parts.tags, cat->parts.tag_count}))
+            return err_set(ERR_NO_MEMORY, "a row");
         for (uint32_t end = row + cat->counts[run]; row < end && err == ERR_OK; row++)
             if (cat->options->limit > 0 && overlaps(cat, cat->times_ns[row], cat->times_ns[row]))
                 err = print_row(cat, row);

@@ -1,25 +1,22 @@
 #include "client/cli/output/cli_print.h"
 
 #include <ctype.h>
-#include <inttypes.h>
 #include <jansson.h>
-#include <math.h>
 #include <stdlib.h>
 #include <string.h>
 
-#include "client/cli/common/cli_time.h"
 #include "client/cli/output/cli_csv.h"
-#include "client/cli/read/formula.h"
 #include "client/lib/result.h"
 #include "storage/base/clk.h"
+#include "storage/base/integers.h"
 #include "storage/base/utf8.h"
 #include "storage/text/encoding.h"
-#include "storage/text/number_text.h"
 #include "storage/text/plural.h"
 #include "storage/text/zone.h"
 
 /* Wider columns are cut, so that one long string does not push all others off the screen. */
 enum { WIDTH_MAX = 60 };
+enum { WRITE_SIZE = 1 << 16 }; /* Rows are collected up to this many bytes. */
 
 /* ---- Text and names ------------------------------------------------------------------------ */
 
@@ -75,77 +72,61 @@ bool cli_print_name_columns(struct millrace_result *result)
 
 void cli_print_number(const struct millrace_value *value, char out[CLI_PRINT_CELL_MAX])
 {
-    switch (value->type) {
-    case MILLRACE_FLOAT_TYPE:
-        number_text_float_g(value->as.f, out);
-        break;
-    case MILLRACE_INT_TYPE:
-        snprintf(out, CLI_PRINT_CELL_MAX, "%" PRId64, value->as.i);
-        break;
-    case MILLRACE_UINT_TYPE:
-        snprintf(out, CLI_PRINT_CELL_MAX, "%" PRIu64, value->as.u);
-        break;
-    default:
-        snprintf(out, CLI_PRINT_CELL_MAX, "%s", value->as.b ? "true" : "false");
-        break;
-    }
+    *number_text_value(out, (enum field_type)value->type,
+                       value->type == MILLRACE_BOOL_TYPE ? value->as.b != 0 : value->as.u) = '\0';
 }
 
 void cli_print_time(int64_t time_ns, char out[CLI_PRINT_CELL_MAX])
 {
-    int64_t time_s = time_ns / NS_PER_S - (time_ns % NS_PER_S < 0);
-
-    cli_print_time_ahead(time_ns, zone_offset_s(time_s) * NS_PER_S, out);
+    (void)cli_print_time_ahead(time_ns, 0, out);
 }
 
-void cli_print_time_ahead(int64_t time_ns, int64_t offset_ns, char out[CLI_PRINT_CELL_MAX])
+struct slice cli_print_time_ahead(int64_t time_ns, int32_t offset_s, char out[CLI_PRINT_CELL_MAX])
 {
-    const int64_t minute_ns = INT64_C(60000000000);
-    unsigned minutes = (unsigned)(llabs(offset_ns) / minute_ns);
     int64_t wall_ns;
+    char *end;
 
+    if (offset_s == 0)
+        offset_s = zone_offset_s(time_ns / NS_PER_S - (time_ns % NS_PER_S < 0));
     /* RFC 3339 has no form for the offsets with seconds that zones had long ago. */
-    if (offset_ns == 0 || offset_ns % minute_ns != 0 ||
-        __builtin_add_overflow(time_ns, offset_ns, &wall_ns)) {
-        cli_time_format(time_ns, out);
-        return;
-    }
-    cli_time_format(wall_ns, out);
-    snprintf(out + strlen(out) - 1, sizeof "+00:00", "%c%02u:%02u", offset_ns < 0 ? '-' : '+',
-             minutes / 60 % 100, minutes % 60);
+    if (offset_s % 60 != 0 || __builtin_add_overflow(time_ns, offset_s * NS_PER_S, &wall_ns))
+        offset_s = 0;
+    end = number_text_time(out, time_ns, offset_s, &(struct number_text_date){0});
+    *end = '\0';
+    return (struct slice){out, (size_t)(end - out)};
 }
 
-/* Get the text of a cell. Strings are borrowed from the result; anything else is formatted into
- * `room`. Returns the size of the text; 0: there is no value. */
-static size_t cell(const struct millrace_result *result, size_t row, size_t column,
-                   char room[CLI_PRINT_CELL_MAX], const char **ret_text)
-{
-    struct millrace_value value;
+/* A result while it is printed. */
+struct page {
+    const struct millrace_result *result;
+    struct cli_print_run *run;
+    uint32_t columns;
+    struct bytes out;
+    struct bytes scratch; /* For a text that is not UTF-8. */
+    struct bytes *labels; /* JSON: what precedes the values of each column. */
+    char room[CLI_PRINT_CELL_MAX];
+};
 
-    *ret_text = room;
-    *room = '\0';
-    if (!millrace_result_get(result, row, column, &value))
-        return 0;
-    if (value.type == MILLRACE_STRING_TYPE) {
-        *ret_text = value.as.s.data;
-        return value.as.s.size;
-    }
-    if (millrace_result_kind(result, column) == MILLRACE_TIME)
-        cli_print_time(value.as.i, room);
-    else
-        cli_print_number(&value, room);
-    return strlen(room);
+static const struct column *page_column(const struct page *page, uint32_t at)
+{
+    return &page->result->columns.columns[page->result->order[at]];
+}
+
+/* The text of a cell, which is empty if it has no value. It is valid until the next call. */
+static struct slice cell(struct page *page, const struct column *column, uint32_t row)
+{
+    char *end = page->room;
+
+    if (column->present[row] && column->type == FIELD_STRING)
+        return columns_text(column, row);
+    if (column->present[row] && column->kind == COLUMN_TIME)
+        return cli_print_time_ahead((int64_t)column->values[row], 0, page->room);
+    if (column->present[row])
+        end = number_text_value(end, column->type, column->values[row]);
+    return (struct slice){page->room, (size_t)(end - page->room)};
 }
 
 /* ---- Table --------------------------------------------------------------------------------- */
-
-static bool is_number(const struct millrace_result *result, size_t column)
-{
-    enum millrace_type type = millrace_result_type(result, column);
-
-    return millrace_result_kind(result, column) == MILLRACE_FIELD &&
-           (type == MILLRACE_FLOAT_TYPE || type == MILLRACE_INT_TYPE || type == MILLRACE_UINT_TYPE);
-}
 
 size_t cli_print_width(const char *text, size_t size)
 {
@@ -160,20 +141,31 @@ size_t cli_print_width(const char *text, size_t size)
     return width;
 }
 
-void cli_print_clean(FILE *out, const char *text, size_t size)
+static void put_clean(struct bytes *out, const char *text, size_t size)
 {
     struct bytes room = {0};
     struct slice shown = as_utf8(text, size, &room);
+    uint8_t *at = bytes_add(out, shown.size);
 
-    for (size_t i = 0; i < shown.size; i++) {
+    for (size_t i = 0; i < shown.size && at != NULL; i++) {
         unsigned char byte = (unsigned char)shown.data[i];
         /* U+0080 to U+009F are controls too: U+009B begins an escape sequence. */
         bool is_c1 = byte == 0xc2 && i + 1 < shown.size && (unsigned char)shown.data[i + 1] < 0xa0;
 
-        fputc(byte < 0x20 || byte == 0x7f || is_c1 ? '?' : byte, out);
+        *at++ = byte < 0x20 || byte == 0x7f || is_c1 ? '?' : byte;
         i += is_c1;
+        out->size -= is_c1;
     }
     bytes_fini(&room);
+}
+
+void cli_print_clean(FILE *out, const char *text, size_t size)
+{
+    struct bytes clean = {0};
+
+    put_clean(&clean, text, size);
+    (void)fwrite(clean.failed ? "?" : (char *)clean.data, 1, clean.failed ? 1 : clean.size, out);
+    bytes_fini(&clean);
 }
 
 void cli_print_clean_lines(FILE *out, const char *text, size_t size)
@@ -189,135 +181,86 @@ void cli_print_clean_lines(FILE *out, const char *text, size_t size)
     cli_print_clean(out, text, size);
 }
 
-static void put_padded(FILE *out, const char *text, size_t size, size_t width, bool right,
-                       bool last)
+static void put_padded(struct page *page, uint32_t at, struct slice text)
 {
-    size_t used = cli_print_width(text, size);
+    static const char spaces[WIDTH_MAX + 1] =
+        "                                                            ";
+    const struct column *column = page_column(page, at);
+    bool right = column->kind == COLUMN_FIELD && field_type_is_number(column->type);
+    bool last = at + 1 == page->columns;
+    size_t used = cli_print_width(text.data, text.size), width = page->run->widths[at];
     size_t pad = used < width ? width - used : 0;
 
-    if (right)
-        fprintf(out, "%*s", (int)pad, "");
-    cli_print_clean(out, text, size);
-    if (!right && !last)
-        fprintf(out, "%*s", (int)pad, "");
-    fputs(last ? "\n" : "  ", out);
+    bytes_put(&page->out, spaces, right ? pad : 0);
+    put_clean(&page->out, text.data, text.size);
+    bytes_put(&page->out, spaces, right || last ? 0 : pad);
+    bytes_put_text(&page->out, last ? "\n" : "  ");
 }
 
-static size_t column_width(const struct millrace_result *result, size_t column)
+static void begin_table(struct page *page)
 {
-    size_t width = strlen(millrace_result_name(result, column));
-    char room[CLI_PRINT_CELL_MAX];
-    const char *text;
+    for (uint32_t at = 0; at < page->columns; at++) {
+        const struct column *column = page_column(page, at);
+        size_t width = strlen(column->name);
 
-    for (size_t row = 0; row < millrace_result_rows(result); row++) {
-        size_t size = cell(result, row, column, room, &text);
-        size_t used = cli_print_width(text, size);
+        for (uint32_t i = 0; i < page->result->row_count && width < WIDTH_MAX; i++) {
+            struct slice text = cell(page, column, page->result->rows[i]);
 
-        if (used > width)
-            width = used;
-    }
-    return width < WIDTH_MAX ? width : WIDTH_MAX;
-}
-
-void cli_print_table(FILE *out, const struct millrace_result *result, bool colours)
-{
-    cli_print_table_part(out, result, colours, &(struct cli_print_run){0});
-}
-
-void cli_print_table_part(FILE *out, const struct millrace_result *result, bool colours,
-                          struct cli_print_run *run)
-{
-    size_t rows = millrace_result_rows(result), columns = millrace_result_columns(result);
-    uint8_t *widths = run->widths;
-    char room[CLI_PRINT_CELL_MAX];
-    const char *text;
-
-    for (size_t column = 0; column < columns; column++) {
-        const char *name = millrace_result_name(result, column);
-        size_t width = column_width(result, column);
-
-        if (width > widths[column])
-            widths[column] = (uint8_t)width;
-        if (run->begun)
-            continue;
-        fputs(colours ? "\033[1m" : "", out);
-        put_padded(out, name, strlen(name), widths[column], is_number(result, column),
-                   column + 1 == columns);
-        fputs(colours ? "\033[0m" : "", out);
-    }
-    for (size_t row = 0; row < rows; row++) {
-        for (size_t column = 0; column < columns; column++) {
-            size_t size = cell(result, row, column, room, &text);
-
-            put_padded(out, text, size, widths[column], is_number(result, column),
-                       column + 1 == columns);
+            if (text.size > width)
+                width = max_u64(width, cli_print_width(text.data, text.size));
         }
+        page->run->widths[at] = (uint8_t)min_u64(max_u64(width, page->run->widths[at]), WIDTH_MAX);
+        if (page->run->begun)
+            continue;
+        bytes_put_text(&page->out, page->run->colours ? "\033[1m" : "");
+        put_padded(page, at, slice_from_text(column->name));
+        bytes_put_text(&page->out, page->run->colours ? "\033[0m" : "");
     }
-    run->begun = true;
-    run->rows += rows;
-    if (!run->more)
-        fprintf(out, "(%s)\n", plural(run->rows, "row").text);
+}
+
+static void put_table_row(struct page *page, uint32_t row)
+{
+    for (uint32_t at = 0; at < page->columns; at++)
+        put_padded(page, at, cell(page, page_column(page, at), row));
 }
 
 /* ---- CSV ----------------------------------------------------------------------------------- */
 
-static void put_csv(FILE *out, const char *text, size_t size, bool verbatim, bool quote)
+static void put_csv(struct page *page, struct cli_csv *csv, uint32_t at, struct slice text)
 {
-    struct bytes room = {0}, cell = {0};
     /* Without quotes, readers may trim blanks. */
-    bool padded = size > 0 && (isblank((uint8_t)text[0]) || isblank((uint8_t)text[size - 1]));
+    bool padded = text.size > 0 &&
+                  (isblank((uint8_t)text.data[0]) || isblank((uint8_t)text.data[text.size - 1]));
 
-    cli_csv_put(&cell, as_utf8(text, size, &room),
-                (struct cli_csv_style){',', verbatim, quote || padded});
-    if (cell.failed)
-        fputc('?', out);
-    else
-        fwrite(cell.data, 1, cell.size, out);
-    bytes_fini(&cell);
-    bytes_fini(&room);
+    cli_csv_text(csv, at, as_utf8(text.data, text.size, &page->scratch), padded);
 }
 
-static bool has_formula(const struct millrace_result *result, size_t row)
+static void put_csv_header(struct page *page)
 {
-    struct millrace_value value;
+    struct cli_csv csv = {.out = &page->out, .separator = ',', .verbatim = page->run->verbatim};
 
-    for (size_t column = 0; column < millrace_result_columns(result); column++)
-        if (millrace_result_get(result, row, column, &value) &&
-            value.type == MILLRACE_STRING_TYPE &&
-            formula_needs_escape((struct slice){value.as.s.data, value.as.s.size}))
-            return true;
-    return false;
+    for (uint32_t at = 0; at < page->columns; at++)
+        put_csv(page, &csv, at, slice_from_text(page_column(page, at)->name));
+    bytes_put_text(&page->out, page->columns > 0 ? "\n" : "time\n");
 }
 
-void cli_print_csv_part(FILE *out, const struct millrace_result *result, struct cli_print_run *run)
+static void put_csv_row(struct page *page, uint32_t row)
 {
-    size_t columns = millrace_result_columns(result);
-    char room[CLI_PRINT_CELL_MAX];
-    const char *text;
+    struct cli_csv csv = {.out = &page->out, .separator = ',', .verbatim = page->run->verbatim};
 
-    for (size_t column = 0; !run->begun && column < columns; column++) {
-        const char *name = millrace_result_name(result, column);
+    for (uint32_t at = 0; at < page->columns; at++) {
+        const struct column *column = page_column(page, at);
 
-        fputs(column ? "," : "", out);
-        put_csv(out, name, strlen(name), run->verbatim, false);
+        if (!column->present[row])
+            continue;
+        if (column->kind == COLUMN_TIME && at == 0)
+            cli_csv_time(&csv, cell(page, column, row));
+        else if (column->type == FIELD_STRING || column->kind == COLUMN_TIME)
+            put_csv(page, &csv, at, cell(page, column, row));
+        else
+            cli_csv_number(&csv, at, column->type, column->values[row]);
     }
-    if (!run->begun)
-        fputs(columns ? "\n" : "time\n", out);
-    run->begun = true;
-    for (size_t row = 0; row < millrace_result_rows(result); row++) {
-        for (size_t column = 0; column < columns; column++) {
-            size_t size = cell(result, row, column, room, &text);
-
-            fputs(column ? "," : "", out);
-            if (size > 0 && millrace_result_kind(result, column) == MILLRACE_TIME)
-                put_csv(out, text, size, true, !run->verbatim && has_formula(result, row));
-            else if (text == room) /* A number, a boolean or no value. */
-                fputs(room, out);
-            else
-                put_csv(out, text, size, run->verbatim, false);
-        }
-        fputc('\n', out);
-    }
+    cli_csv_end(&csv, page->columns > 0 ? page->columns : 1);
 }
 
 /* ---- JSON ---------------------------------------------------------------------------------- */
@@ -344,47 +287,75 @@ void cli_print_json_string(FILE *out, const char *text, size_t size)
     bytes_fini(&json);
 }
 
-static void put_json_row(FILE *out, const struct millrace_result *result, size_t row)
+static void put_json_row(struct page *page, uint32_t row)
 {
-    char room[CLI_PRINT_CELL_MAX];
-    const char *text;
     bool first = true;
 
-    for (size_t column = 0; column < millrace_result_columns(result); column++) {
-        const char *name = millrace_result_name(result, column);
-        struct millrace_value value;
-        size_t size = cell(result, row, column, room, &text);
+    bytes_put_text(&page->out, page->run->rows > 0 ? ",\n{" : "\n{");
+    for (uint32_t at = 0; at < page->columns; at++) {
+        const struct column *column = page_column(page, at);
+        struct bytes *label = &page->labels[at];
 
-        if (!millrace_result_get(result, row, column, &value))
+        if (!column->present[row])
             continue;
-        fputs(first ? "" : ",", out);
+        if (label->size == 0) {
+            encoding_put_json(label, slice_from_text(column->name));
+            bytes_put_u8(label, ':');
+            page->out.failed |= label->failed;
+        }
+        bytes_put(&page->out, ",", !first);
         first = false;
-        cli_print_json_string(out, name, strlen(name));
-        fputc(':', out);
-        if (value.type == MILLRACE_STRING_TYPE ||
-            millrace_result_kind(result, column) == MILLRACE_TIME)
-            cli_print_json_string(out, text, size);
-        else if (value.type == MILLRACE_FLOAT_TYPE && !isfinite(value.as.f))
-            fputs("null", out);
+        bytes_put(&page->out, label->data, label->size);
+        if (column->type == FIELD_STRING || column->kind == COLUMN_TIME)
+            encoding_put_json(&page->out, cell(page, column, row));
+        else if (column->type == FIELD_FLOAT && !number_text_is_finite(column->values[row]))
+            bytes_put_text(&page->out, "null");
         else
-            fwrite(text, 1, size, out);
+            number_text_put(&page->out, (struct slice){0}, column->type, column->values[row]);
     }
+    bytes_put_u8(&page->out, '}');
 }
 
-void cli_print_json(FILE *out, const struct millrace_result *result)
+/* ---- All ----------------------------------------------------------------------------------- */
+
+static void write_page(struct page *page, FILE *out)
 {
-    cli_print_json_part(out, result, &(struct cli_print_run){0});
+    if (page->out.size > 0 && !page->out.failed)
+        (void)fwrite(page->out.data, 1, page->out.size, out);
+    page->out.size = 0;
 }
 
-void cli_print_json_part(FILE *out, const struct millrace_result *result, struct cli_print_run *run)
+bool cli_print_result(FILE *out, const char *format, const struct millrace_result *result,
+                      struct cli_print_run *run)
 {
-    fputs(run->begun ? "" : "[", out);
+    bool is_csv = strcmp(format, "csv") == 0, is_json = strcmp(format, "json") == 0, done;
+    struct page page = {.result = result, .run = run, .columns = result->columns.count};
+
+    page.labels = calloc(page.columns + 1, sizeof *page.labels);
+    if (page.labels == NULL)
+        return false;
+    if (!is_csv && !is_json)
+        begin_table(&page);
+    else if (!run->begun && is_csv)
+        put_csv_header(&page);
+    else if (!run->begun)
+        bytes_put_u8(&page.out, '[');
     run->begun = true;
-    for (size_t row = 0; row < millrace_result_rows(result); row++) {
-        fputs(run->rows++ ? ",\n{" : "\n{", out);
-        put_json_row(out, result, row);
-        fputc('}', out);
+    for (uint32_t i = 0; i < result->row_count; i++, run->rows++) {
+        (is_csv ? put_csv_row : is_json ? put_json_row : put_table_row)(&page, result->rows[i]);
+        if (page.out.size >= WRITE_SIZE)
+            write_page(&page, out);
     }
-    if (!run->more)
+    write_page(&page, out);
+    done = !page.out.failed && !page.scratch.failed;
+    if (done && !run->more && is_json)
         fputs(run->rows ? "\n]\n" : "]\n", out);
+    else if (done && !run->more && !is_csv)
+        fprintf(out, "(%s)\n", plural(run->rows, "row").text);
+    for (uint32_t at = 0; at < page.columns; at++)
+        bytes_fini(&page.labels[at]);
+    free(page.labels);
+    bytes_fini(&page.out);
+    bytes_fini(&page.scratch);
+    return done;
 }

@@ -13,16 +13,17 @@
 
 #include "client/millrace.h"
 #include "storage/query/columns.h"
+#include "storage/text/number_text.h"
 
-enum { CLI_PRINT_CELL_MAX = 40 };
+enum { CLI_PRINT_CELL_MAX = NUMBER_TEXT_VALUE_SIZE };
 
 /** Format a number as the shortest text that reads back as the same float. Not for strings. */
 void cli_print_number(const struct millrace_value *value, char out[CLI_PRINT_CELL_MAX]);
 
 /** Format a time as RFC 3339, by the clock of --zone. */
 void cli_print_time(int64_t time_ns, char out[CLI_PRINT_CELL_MAX]);
-/** The same for a clock that is `offset_ns` ahead of UTC. */
-void cli_print_time_ahead(int64_t time_ns, int64_t offset_ns, char out[CLI_PRINT_CELL_MAX]);
+/** The same for a clock that is `offset_s` ahead of UTC, unless that is 0. Returns the text. */
+struct slice cli_print_time_ahead(int64_t time_ns, int32_t offset_s, char out[CLI_PRINT_CELL_MAX]);
 
 /** Print text for a screen: '?' for control characters, which a terminal would act on. */
 void cli_print_clean(FILE *out, const char *text, size_t size);
@@ -39,29 +40,28 @@ void cli_print_json_string(FILE *out, const char *text, size_t size);
 
 /** Rename columns as NAMES says, before the result is printed. Returns false if memory is short. */
 bool cli_print_name_columns(struct millrace_result *result);
-/** Print aligned columns under a header, then the number of rows. */
-void cli_print_table(FILE *out, const struct millrace_result *result, bool colours);
-/** Print an array of objects, one row a line. Absent values are left out. NaN and infinities become
- * null. */
-void cli_print_json(FILE *out, const struct millrace_result *result);
 
 /** The state for printing several results with the same columns as one. Zero it before the
  * first. */
 struct cli_print_run {
     bool more;     /* Set by the caller: another part follows this one. */
     bool verbatim; /* Set by the caller: CSV does not escape formulas. */
+    bool colours;  /* Set by the caller: the header of a table is bold. */
     bool begun;    /* The header has been printed. */
     uint64_t rows;
     /* The widths of a table's columns, in characters. They only grow. */
     uint8_t widths[COLUMNS_MAX];
 };
 
-void cli_print_table_part(FILE *out, const struct millrace_result *result, bool colours,
-                          struct cli_print_run *run);
-/** Print CSV (RFC 4180) with a header line: time, tags, fields. Absent values are empty.
- * Formulas are escaped (formula.h). */
-void cli_print_csv_part(FILE *out, const struct millrace_result *result, struct cli_print_run *run);
-void cli_print_json_part(FILE *out, const struct millrace_result *result,
-                         struct cli_print_run *run);
+/**
+ * Print a result in one of these formats. Returns false if memory is short.
+ *
+ *     table   Aligned columns under a header, then the number of rows.
+ *     csv     RFC 4180 with a header. Absent values are empty. Formulas are escaped (formula.h).
+ *     json    An array of objects, one row a line. Absent values are left out. NaN and infinities
+ *             become null.
+ */
+bool cli_print_result(FILE *out, const char *format, const struct millrace_result *result,
+                      struct cli_print_run *run);
 
 #endif

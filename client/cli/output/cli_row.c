@@ -1,23 +1,18 @@
 #include "client/cli/output/cli_row.h"
 
-#include <assert.h>
 #include <inttypes.h>
-#include <math.h>
 #include <stdlib.h>
 #include <string.h>
 
-#include "client/cli/common/cli_time.h"
 #include "client/cli/output/cli_csv.h"
 #include "client/cli/output/cli_print.h"
 #include "client/cli/read/dump.h"
-#include "client/cli/read/formula.h"
 #include "client/common/formats/line_write.h"
 #include "storage/base/utf8.h"
 #include "storage/query/marker.h"
 #include "storage/text/encoding.h"
 #include "storage/text/quoted_text.h"
 
-#define NO_PLACE      UINT32_MAX
 #define NAN_CANONICAL UINT64_C(0x7ff8000000000000)
 
 /* The parser's limits for one line. A row that exceeds them becomes several lines with the same
@@ -43,10 +38,16 @@ bool cli_row_format(const char *name, enum cli_row_format *ret_format)
 
 void cli_row_fini(struct cli_row_printer *printer)
 {
-    cli_row_forget(printer);
-    free(printer->columns);
-    free(printer->places);
-    free(printer->cells);
+    for (uint32_t i = 0; i < printer->tag_count; i++)
+        bytes_fini(&printer->tags[i]);
+    for (uint32_t i = 0; i < printer->index.used; i++)
+        bytes_fini(&printer->titles[i]);
+    for (uint32_t i = 0; i < printer->label_capacity; i++)
+        bytes_fini(&printer->labels[i].text);
+    free(printer->titles);
+    free(printer->labels);
+    key_index_fini(&printer->index);
+    bytes_fini(&printer->head);
     bytes_fini(&printer->line);
 }
 
@@ -54,122 +55,88 @@ void cli_row_fini(struct cli_row_printer *printer)
 
 static bool is_finite(enum field_type type, uint64_t bits)
 {
-    return type != FIELD_FLOAT || isfinite(float_from_bits(bits));
+    return type != FIELD_FLOAT || number_text_is_finite(bits);
 }
 
 /* Print an infinity or a NaN: inf, -inf, nan, or the bits as 0x7ff8000000000001. */
 static void put_no_number(struct bytes *out, uint64_t bits)
 {
-    char text[CLI_PRINT_CELL_MAX];
-    double value;
+    char text[NUMBER_TEXT_VALUE_SIZE];
 
-    memcpy(&value, &bits, sizeof value);
-    if (isinf(value))
-        bytes_put_text(out, value > 0 ? "inf" : "-inf");
-    else if (bits == NAN_CANONICAL)
-        bytes_put_text(out, "nan");
+    if (bits << 12 == 0 || bits == NAN_CANONICAL)
+        number_text_put(out, (struct slice){0}, FIELD_FLOAT, bits);
     else if (snprintf(text, sizeof text, "0x%016" PRIx64, bits) > 0)
         bytes_put_text(out, text);
 }
 
-static void number_text(enum field_type type, uint64_t bits, char room[CLI_PRINT_CELL_MAX])
+static struct slice time_text(struct cli_row_printer *printer, int64_t time_ns,
+                              char room[NUMBER_TEXT_VALUE_SIZE])
 {
-    struct millrace_value value = {0};
-
-    switch (type) {
-    case FIELD_FLOAT:
-        value.type = MILLRACE_FLOAT_TYPE;
-        memcpy(&value.as.f, &bits, sizeof value.as.f);
-        break;
-    case FIELD_INT:
-        value.type = MILLRACE_INT_TYPE;
-        value.as.i = (int64_t)bits;
-        break;
-    case FIELD_UINT:
-        value.type = MILLRACE_UINT_TYPE;
-        value.as.u = bits;
-        break;
-    default:
-        value.type = MILLRACE_BOOL_TYPE;
-        value.as.b = bits != 0;
-        break;
-    }
-    cli_print_number(&value, room);
+    return (struct slice){room,
+                          (size_t)(number_text_time(room, time_ns, 0, &printer->date) - room)};
 }
 
 /* ---- Line protocol ------------------------------------------------------------------------- */
 
-static bool is_marker(const struct cli_row_printer *printer, const struct cli_row *row, uint32_t at)
+static bool is_marker(const struct cli_row_printer *printer, const struct cli_row_cell *cell)
 {
-    return row->cells[at].present && printer->fields[at].type == FIELD_FLOAT &&
-           marker_is(row->cells[at].bits);
+    return marker_is(cell->bits) && printer->fields[cell->field].type == FIELD_FLOAT;
 }
 
-static void print_marker(struct cli_row_printer *printer, const struct cli_row *row,
-                         struct slice field)
+static void print_marker(struct cli_row_printer *printer, int64_t time_ns, struct slice field)
 {
     struct bytes *line = &printer->line;
     size_t start = line->size;
     bool is_written;
 
     bytes_put_text(line, DUMP_MARKER);
-    is_written = line_write_head(row->table, row->tags, row->tag_count, line) &&
-                 line_write_field(true, field, FIELD_BOOL, true, (struct slice){0}, line);
-    line_write_time(row->time_ns, line);
+    bytes_put(line, printer->head.data, printer->head.size);
+    is_written = line_write_field(true, field, FIELD_BOOL, true, (struct slice){0}, line);
+    line_write_time(time_ns, line);
     if (!is_written || line->size - start > DUMP_DIRECTIVE_SIZE_MAX) {
         line->size = start;
         printer->unsaid_values++;
     }
 }
 
-static bool print_line(struct cli_row_printer *printer, const struct cli_row *row)
+static void print_line(struct cli_row_printer *printer, int64_t time_ns,
+                       const struct cli_row_cell *cells, uint32_t count)
 {
     struct bytes *line = &printer->line;
-    uint32_t at = 0;
+    uint32_t at = 0, markers = 0;
 
-    while (at < printer->field_count) {
+    if (time_ns < LINE_TIME_MIN || time_ns > LINE_TIME_MAX || printer->head.size == 0) {
+        printer->unsaid_rows++;
+        return;
+    }
+    while (at < count) {
         size_t start = line->size;
         uint32_t fields = 0;
 
-        if (row->time_ns < LINE_TIME_MIN || row->time_ns > LINE_TIME_MAX ||
-            !line_write_head(row->table, row->tags, row->tag_count, line)) {
-            printer->unsaid_rows++;
-            return true;
-        }
-        for (; at < printer->field_count && fields < LINE_FIELDS && line->size - start < LINE_BYTES;
-             at++) {
-            const struct cli_row_cell *cell = &row->cells[at];
+        bytes_put(line, printer->head.data, printer->head.size);
+        for (; at < count && fields < LINE_FIELDS && line->size - start < LINE_BYTES; at++) {
+            const struct cli_row_cell *cell = &cells[at];
+            const struct cli_row_field *field = &printer->fields[cell->field];
 
-            if (!cell->present || is_marker(printer, row, at))
-                continue;
-            if (line_write_field(fields == 0, printer->fields[at].name, printer->fields[at].type,
-                                 cell->bits, cell->text, line)) {
+            if (is_marker(printer, cell))
+                markers++;
+            else if (line_write_field_as(LINE_MILLRACE, fields == 0, field->name,
+                                         &printer->labels[cell->field].text, field->type,
+                                         cell->bits, cell->text, line))
                 fields++;
-                continue;
-            }
-            printer->unsaid_values++;
+            else
+                printer->unsaid_values++;
         }
-        line_write_time(row->time_ns, line);
+        line_write_time(time_ns, line);
         if (fields == 0)
             line->size = start;
     }
-    for (at = 0; at < printer->field_count; at++)
-        if (is_marker(printer, row, at))
-            print_marker(printer, row, printer->fields[at].name);
-    return true;
+    for (at = 0; at < count && markers > 0; at++)
+        if (is_marker(printer, &cells[at]))
+            print_marker(printer, time_ns, printer->fields[cells[at].field].name);
 }
 
 /* ---- CSV: columns -------------------------------------------------------------------------- */
-
-void cli_row_forget(struct cli_row_printer *printer)
-{
-    for (uint32_t i = 0; i < printer->tag_count; i++)
-        bytes_fini(&printer->tags[i]);
-    for (uint32_t i = 0; i < printer->column_count; i++)
-        bytes_fini(&printer->columns[i].name);
-    printer->tag_count = printer->column_count = 0;
-    printer->headed = false;
-}
 
 static int compare(const struct bytes *own, struct slice name)
 {
@@ -215,223 +182,200 @@ bool cli_row_expect_tag(struct cli_row_printer *printer, struct slice name)
     return true;
 }
 
-/* Fields mostly come in the order of the columns, so the search begins after its last result. */
-static uint32_t find_column(struct cli_row_printer *printer, struct slice name,
-                            enum field_type type)
+static void make_title(struct bytes *title, struct slice name, const char *what)
 {
-    for (uint32_t tried = 0; tried < printer->column_count; tried++) {
-        uint32_t at = printer->found = (printer->found + 1) % printer->column_count;
+    bytes_put(title, name.data, name.size);
+    bytes_put_u8(title, ':');
+    bytes_put_text(title, what);
+}
 
-        if (printer->columns[at].type == type && compare(&printer->columns[at].name, name) == 0)
-            return at;
-    }
-    return NO_PLACE;
+static struct slice title_of(const void *printer, uint32_t column)
+{
+    return bytes_slice(&((const struct cli_row_printer *)printer)->titles[column]);
+}
+
+/* Fill in the empty label of a field, and give that a column unless it has one. */
+static bool find_column(struct cli_row_printer *printer, struct cli_row_field field,
+                        struct cli_row_label *label)
+{
+    uint32_t count = printer->index.used;
+    uint64_t hash;
+
+    make_title(&label->text, field.name, field_type_name(field.type));
+    if (label->text.failed)
+        return false;
+    hash = key_hash(label->text.data, label->text.size);
+    label->column =
+        key_index_find(&printer->index, printer, title_of, bytes_slice(&label->text), hash);
+    if (label->column != KEY_INDEX_NONE)
+        return true;
+    if (!ARRAY_GROW(printer->titles, printer->title_capacity, count, 64) ||
+        key_index_reserve(&printer->index, 1) != ERR_OK)
+        return false;
+    printer->titles[count] = (struct bytes){0};
+    bytes_put(&printer->titles[count], label->text.data, label->text.size);
+    key_index_add(&printer->index, hash, count);
+    label->column = count;
+    printer->headed = false;
+    return !printer->titles[count].failed;
 }
 
 bool cli_row_expect_field(struct cli_row_printer *printer, struct slice name, enum field_type type)
 {
-    struct cli_row_column *column;
+    struct cli_row_label label = {0};
+    bool done = find_column(printer, (struct cli_row_field){name, type}, &label);
 
-    if (find_column(printer, name, type) != NO_PLACE)
-        return true;
-    if (printer->column_count == printer->column_capacity) {
-        uint32_t capacity = printer->column_capacity == 0 ? 64 : 2 * printer->column_capacity;
-        struct cli_row_column *columns =
-            realloc(printer->columns, capacity * sizeof *printer->columns);
-        uint32_t *cells;
-
-        if (columns == NULL)
-            return false;
-        printer->columns = columns;
-        cells = realloc(printer->cells, capacity * sizeof *cells);
-        if (cells == NULL)
-            return false;
-        printer->cells = cells;
-        printer->column_capacity = capacity;
-    }
-    column = &printer->columns[printer->column_count];
-    *column = (struct cli_row_column){.type = type};
-    bytes_put(&column->name, name.data, name.size);
-    if (column->name.failed)
-        return false;
-    printer->column_count++;
-    printer->headed = false;
-    return true;
-}
-
-bool cli_row_fields(struct cli_row_printer *printer, const struct cli_row_field *fields,
-                    uint32_t count)
-{
-    uint32_t *places = realloc(printer->places, (count + 1) * sizeof *places);
-
-    if (places == NULL)
-        return false;
-    printer->places = places;
-    printer->fields = fields;
-    printer->field_count = count;
-    for (uint32_t i = 0; i < count && printer->format == CLI_ROW_CSV; i++)
-        places[i] = find_column(printer, fields[i].name, fields[i].type);
-    return true;
-}
-
-/* Make sure that every tag and value of the row has a column. */
-static bool add_columns(struct cli_row_printer *printer, const struct cli_row *row)
-{
-    for (size_t i = 0; i < row->tag_count; i++)
-        if (!cli_row_expect_tag(printer, row->tags[i].name))
-            return false;
-    for (uint32_t i = 0; i < printer->field_count; i++) {
-        const struct cli_row_field *field = &printer->fields[i];
-
-        if (!row->cells[i].present || printer->places[i] != NO_PLACE)
-            continue;
-        if (!cli_row_expect_field(printer, field->name, field->type))
-            return false;
-        printer->places[i] = find_column(printer, field->name, field->type);
-    }
-    return true;
+    bytes_fini(&label.text);
+    return done;
 }
 
 /* ---- CSV: rows ----------------------------------------------------------------------------- */
 
-static char separator_of(const struct cli_row_printer *printer)
+static struct cli_csv begin_csv(const struct cli_row_printer *printer, struct bytes *out)
 {
-    return printer->tabs ? '\t' : ',';
+    return (struct cli_csv){
+        .out = out, .separator = printer->tabs ? '\t' : ',', .verbatim = printer->verbatim};
 }
 
-static void put_csv(struct cli_row_printer *printer, const char *text, size_t size)
+static bool put_csv_head(struct cli_row_printer *printer, const struct cli_row_series *series)
 {
-    /* A title that begins with a blank needs quotes: it would be taken for padding. */
-    struct cli_csv_style style = {separator_of(printer), printer->verbatim,
-                                  size > 0 && !printer->headed && *text == ' '};
+    struct cli_csv csv = begin_csv(printer, &printer->head);
 
-    cli_csv_put(&printer->line, (struct slice){text, size}, style);
-}
+    for (size_t i = 0; i < series->tag_count; i++) {
+        uint32_t column = 1 + find_tag(printer, series->tags[i].name);
 
-static bool has_formula(const struct cli_row_printer *printer, const struct cli_row *row)
-{
-    for (size_t i = 0; i < row->tag_count; i++)
-        if (formula_needs_escape(row->tags[i].value))
-            return true;
-    for (uint32_t i = 0; i < printer->field_count; i++)
-        if (printer->fields[i].type == FIELD_STRING && row->cells[i].present &&
-            formula_needs_escape(row->cells[i].text))
-            return true;
-    return false;
-}
-
-/* Print a column's title, "NAME:what". */
-static void put_title(struct cli_row_printer *printer, const struct bytes *name, const char *what)
-{
-    struct bytes *line = &printer->line;
-    struct bytes title = {0};
-
-    bytes_put(&title, name->data, name->size);
-    bytes_put_u8(&title, ':');
-    bytes_put_text(&title, what);
-    bytes_put_u8(line, (uint8_t)separator_of(printer));
-    if (title.failed)
-        line->failed = true;
-    else
-        put_csv(printer, (const char *)title.data, title.size);
-    bytes_fini(&title);
+        if (column <= csv.column) /* Only a damaged file has tags that are out of order. */
+            continue;
+        if (!cli_row_expect_tag(printer, series->tags[i].name))
+            return false;
+        cli_csv_text(&csv, column, series->tags[i].value, false);
+    }
+    cli_csv_begin_cell(&csv, printer->tag_count);
+    printer->head_has_formula = csv.has_formula;
+    return true;
 }
 
 static void put_header(struct cli_row_printer *printer)
 {
-    struct bytes *line = &printer->line;
+    struct cli_csv csv = begin_csv(printer, &printer->line);
+    struct bytes tag = {0};
 
-    bytes_put_text(line, "time");
-    for (uint32_t i = 0; i < printer->tag_count; i++)
-        put_title(printer, &printer->tags[i], "tag");
-    for (uint32_t i = 0; i < printer->column_count; i++)
-        put_title(printer, &printer->columns[i].name, field_type_name(printer->columns[i].type));
-    bytes_put_u8(line, '\n');
+    bytes_put_text(csv.out, "time");
+    for (uint32_t i = 0; i < printer->tag_count + printer->index.used; i++) {
+        struct slice title;
+
+        tag.size = 0;
+        if (i < printer->tag_count)
+            make_title(&tag, bytes_slice(&printer->tags[i]), "tag");
+        title =
+            i < printer->tag_count ? bytes_text(&tag) : title_of(printer, i - printer->tag_count);
+        /* A title that begins with a blank needs quotes: it would be taken for padding. */
+        cli_csv_text(&csv, 1 + i, title, *title.data == ' ');
+    }
+    bytes_put_u8(csv.out, '\n');
+    csv.out->failed |= tag.failed;
+    bytes_fini(&tag);
     printer->headed = true;
 }
 
-static void put_cell(struct cli_row_printer *printer, enum field_type type,
-                     const struct cli_row_cell *cell)
+static int compare_cells(const void *left, const void *right, void *ctx)
 {
-    struct bytes *line = &printer->line;
-    char text[CLI_PRINT_CELL_MAX];
+    const struct cli_row_label *labels = ctx;
 
-    if (type == FIELD_STRING) {
-        put_csv(printer, cell->text.data, cell->text.size);
-    } else if (!is_finite(type, cell->bits)) {
-        put_no_number(line, cell->bits);
-    } else {
-        number_text(type, cell->bits, text);
-        bytes_put_text(line, text);
-    }
+    return array_compare_u32(&labels[((const struct cli_row_cell *)left)->field].column,
+                             &labels[((const struct cli_row_cell *)right)->field].column);
 }
 
-static bool print_csv(struct cli_row_printer *printer, const struct cli_row *row)
+static bool print_csv(struct cli_row_printer *printer, int64_t time_ns, struct cli_row_cell *cells,
+                      uint32_t count)
 {
-    struct bytes *line = &printer->line;
-    char text[CLI_TIME_SIZE];
-    const char *quote = !printer->verbatim && has_formula(printer, row) ? "\"" : "";
-    size_t tag = 0; /* The tags of the row are sorted, and so are the columns. */
+    struct cli_csv csv = begin_csv(printer, &printer->line);
+    char time[NUMBER_TEXT_VALUE_SIZE];
+    bool is_sorted = true;
 
-    if (!add_columns(printer, row))
-        return false;
+    for (uint32_t i = 0; i < count; i++) {
+        struct cli_row_label *label = &printer->labels[cells[i].field];
+
+        if (label->text.size == 0 && !find_column(printer, printer->fields[cells[i].field], label))
+            return false;
+        is_sorted &= i == 0 || printer->labels[cells[i - 1].field].column < label->column;
+    }
+    if (!is_sorted)
+        qsort_r(cells, count, sizeof *cells, compare_cells, printer->labels);
     if (!printer->headed)
         put_header(printer);
-    cli_time_format(row->time_ns, text);
-    bytes_put_text(line, quote);
-    bytes_put_text(line, text);
-    bytes_put_text(line, quote);
-    for (uint32_t i = 0; i < printer->tag_count; i++) {
-        bytes_put_u8(line, (uint8_t)separator_of(printer));
-        if (tag < row->tag_count && compare(&printer->tags[i], row->tags[tag].name) == 0) {
-            put_csv(printer, row->tags[tag].value.data, row->tags[tag].value.size);
-            tag++;
+    cli_csv_time(&csv, time_text(printer, time_ns, time));
+    bytes_put(csv.out, printer->head.data, printer->head.size);
+    csv.column = printer->tag_count;
+    csv.has_formula = printer->head_has_formula;
+    for (const struct cli_row_cell *cell = cells; cell < cells + count; cell++) {
+        uint32_t column = 1 + printer->tag_count + printer->labels[cell->field].column;
+        enum field_type type = printer->fields[cell->field].type;
+
+        if (column == csv.column) /* Only a damaged file has a field twice. */
+            continue;
+        if (type == FIELD_STRING) {
+            cli_csv_text(&csv, column, cell->text, false);
+        } else if (is_finite(type, cell->bits)) {
+            cli_csv_number(&csv, column, type, cell->bits);
+        } else {
+            cli_csv_begin_cell(&csv, column);
+            put_no_number(csv.out, cell->bits);
         }
     }
-    for (uint32_t i = 0; i < printer->column_count; i++)
-        printer->cells[i] = NO_PLACE;
-    for (uint32_t i = 0; i < printer->field_count; i++)
-        if (row->cells[i].present)
-            printer->cells[printer->places[i]] = i;
-    for (uint32_t i = 0; i < printer->column_count; i++) {
-        bytes_put_u8(line, (uint8_t)separator_of(printer));
-        if (printer->cells[i] != NO_PLACE)
-            put_cell(printer, printer->columns[i].type, &row->cells[printer->cells[i]]);
-    }
-    bytes_put_u8(line, '\n');
+    cli_csv_end(&csv, 1 + printer->tag_count + printer->index.used);
     return true;
 }
 
 /* ---- JSON ---------------------------------------------------------------------------------- */
 
-static void put_json_value(struct bytes *out, enum field_type type, const struct cli_row_cell *cell)
+static void put_json_value(struct bytes *out, struct slice label, enum field_type type,
+                           const struct cli_row_cell *cell)
 {
-    char text[CLI_PRINT_CELL_MAX];
+    size_t at = out->size + label.size;
 
-    if (type == FIELD_STRING) {
-        quoted_text_json_raw(out, cell->text);
+    if (type != FIELD_STRING && type != FIELD_UINT && is_finite(type, cell->bits)) {
+        number_text_put(out, label, type, cell->bits);
+        if (type != FIELD_FLOAT)
+            return;
+        while (at < out->size && out->data[at] != '.' && out->data[at] != 'e')
+            at++;
+        if (at == out->size)
+            bytes_put(out, ".0", 2);
         return;
     }
-    if (!is_finite(type, cell->bits)) {
+    bytes_put(out, label.data, label.size);
+    if (type == FIELD_STRING) {
+        quoted_text_json_raw(out, cell->text);
+    } else if (type == FIELD_UINT) {
+        number_text_put(out, slice_from_text("{\"unsigned\":"), type, cell->bits);
+        bytes_put_u8(out, '}');
+    } else {
         bytes_put_text(out, "{\"float\":\"");
         put_no_number(out, cell->bits);
         bytes_put_text(out, "\"}");
-        return;
     }
-    number_text(type, cell->bits, text);
-    bytes_put_text(out, type == FIELD_UINT ? "{\"unsigned\":" : "");
-    bytes_put_text(out, text);
-    if (type == FIELD_FLOAT && strpbrk(text, ".e") == NULL)
-        bytes_put_text(out, ".0");
-    bytes_put_text(out, type == FIELD_UINT ? "}" : "");
 }
 
-static void put_json_name(struct bytes *out, bool *first, struct slice name)
+static void put_json_name(struct bytes *out, bool first, struct slice name)
 {
-    bytes_put_text(out, *first ? "" : ",");
-    *first = false;
+    bytes_put_text(out, first ? "" : ",");
     quoted_text_json_raw(out, name);
     bytes_put_u8(out, ':');
+}
+
+static void put_json_head(struct bytes *head, const struct cli_row_series *series)
+{
+    bytes_put_text(head, "\",\"database\":");
+    quoted_text_json_raw(head, series->database);
+    bytes_put_text(head, ",\"table\":");
+    quoted_text_json_raw(head, series->table);
+    bytes_put_text(head, ",\"tags\":{");
+    for (size_t i = 0; i < series->tag_count; i++) {
+        put_json_name(head, i == 0, series->tags[i].name);
+        quoted_text_json_raw(head, series->tags[i].value);
+    }
+    bytes_put_text(head, "},\"fields\":{");
 }
 
 static bool is_utf8(const struct bytes *line)
@@ -454,62 +398,75 @@ static void widen(struct bytes *line)
     *line = wide;
 }
 
-static bool print_json(struct cli_row_printer *printer, const struct cli_row *row)
+static void print_json(struct cli_row_printer *printer, int64_t time_ns,
+                       const struct cli_row_cell *cells, uint32_t count)
 {
     struct bytes *line = &printer->line;
-    char time[CLI_TIME_SIZE];
-    bool first = true;
+    char room[NUMBER_TEXT_VALUE_SIZE];
+    struct slice time = time_text(printer, time_ns, room);
 
-    cli_time_format(row->time_ns, time);
     if (printer->array)
         bytes_put_text(line, printer->bytes > 0 ? ",\n" : "\n");
     bytes_put_text(line, "{\"time\":\"");
-    bytes_put_text(line, time);
-    bytes_put_text(line, "\",\"database\":");
-    quoted_text_json_raw(line, row->database);
-    bytes_put_text(line, ",\"table\":");
-    quoted_text_json_raw(line, row->table);
-    bytes_put_text(line, ",\"tags\":{");
-    for (size_t i = 0; i < row->tag_count; i++) {
-        put_json_name(line, &first, row->tags[i].name);
-        quoted_text_json_raw(line, row->tags[i].value);
-    }
-    bytes_put_text(line, "},\"fields\":{");
-    first = true;
-    for (uint32_t i = 0; i < printer->field_count; i++) {
-        if (!row->cells[i].present)
-            continue;
-        put_json_name(line, &first, printer->fields[i].name);
-        put_json_value(line, printer->fields[i].type, &row->cells[i]);
+    bytes_put(line, time.data, time.size);
+    bytes_put(line, printer->head.data, printer->head.size);
+    for (uint32_t i = 0; i < count && !line->failed; i++) {
+        const struct cli_row_field *field = &printer->fields[cells[i].field];
+        struct bytes *label = &printer->labels[cells[i].field].text;
+
+        if (label->size == 0)
+            put_json_name(label, false, field->name);
+        line->failed = label->failed;
+        if (!label->failed) /* The first member has no comma. */
+            put_json_value(line,
+                           (struct slice){(char *)label->data + (i == 0), label->size - (i == 0)},
+                           field->type, &cells[i]);
     }
     bytes_put_u8(line, '}');
     if (!is_utf8(line))
         widen(line);
     bytes_put_text(line, printer->array ? "}" : "}\n");
-    return true;
 }
 
 /* ---- All ----------------------------------------------------------------------------------- */
 
-bool cli_row_print(struct cli_row_printer *printer, const struct cli_row *row)
+bool cli_row_fields(struct cli_row_printer *printer, const struct cli_row_field *fields,
+                    uint32_t count)
+{
+    if (!ARRAY_RESERVE_ZEROED(printer->labels, printer->label_capacity, count))
+        return false;
+    for (uint32_t i = 0; i < count; i++)
+        bytes_clear(&printer->labels[i].text);
+    printer->fields = fields;
+    return true;
+}
+
+bool cli_row_series(struct cli_row_printer *printer, const struct cli_row_series *series)
+{
+    bytes_clear(&printer->head);
+    if (printer->format == CLI_ROW_LINE)
+        (void)line_write_head(series->table, series->tags, series->tag_count, &printer->head);
+    else if (printer->format == CLI_ROW_JSONL)
+        put_json_head(&printer->head, series);
+    else if (!put_csv_head(printer, series))
+        return false;
+    return !printer->head.failed;
+}
+
+bool cli_row_print(struct cli_row_printer *printer, int64_t time_ns, struct cli_row_cell *cells,
+                   uint32_t count)
 {
     struct bytes *line = &printer->line;
-    bool done;
 
     bytes_clear(line);
-    switch (printer->format) {
-    case CLI_ROW_LINE:
-        done = print_line(printer, row);
-        break;
-    case CLI_ROW_CSV:
-        done = print_csv(printer, row);
-        break;
-    default:
-        done = print_json(printer, row);
-        break;
-    }
-    if (!done || line->failed)
+    if (printer->format == CLI_ROW_LINE)
+        print_line(printer, time_ns, cells, count);
+    else if (printer->format == CLI_ROW_JSONL)
+        print_json(printer, time_ns, cells, count);
+    else if (!print_csv(printer, time_ns, cells, count))
         return false;
+    if (line->failed || line->size == 0)
+        return !line->failed;
     if (printer->format != CLI_ROW_JSONL && !printer->raw && !is_utf8(line)) {
         printer->raw = true;
         (void)fputs(printer->format == CLI_ROW_LINE ? CLI_ROW_BYTES : "", printer->out);

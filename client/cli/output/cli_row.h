@@ -8,6 +8,9 @@
  *     jsonl   {"time":"2023-11-14T22:13:20Z","database":"d","table":"cpu","tags":{"host":"a"},
  *              "fields":{"n":3,"usage":1.5}}                          in one line
  *
+ * A name is escaped once for each cli_row_fields(), and tags once for each cli_row_series(). A row
+ * then costs only the values that it has.
+ *
  * Reading them back gives the same bits. What line protocol cannot express is left out and counted
  * (line_write.h), except for staleness markers, which become comments (dump.h).
  *
@@ -28,7 +31,9 @@
 #include <stdio.h>
 
 #include "storage/base/bytes.h"
+#include "storage/base/key_index.h"
 #include "storage/base/types.h"
+#include "storage/text/number_text.h"
 
 enum cli_row_format { CLI_ROW_LINE, CLI_ROW_CSV, CLI_ROW_JSONL };
 
@@ -49,22 +54,21 @@ struct cli_row_field {
 };
 
 struct cli_row_cell {
-    bool present;
+    uint32_t field;    /* Its index among those that cli_row_fields() was given. */
     uint64_t bits;     /* As in block_builder_value(). */
     struct slice text; /* For FIELD_STRING. Borrowed. */
 };
 
-struct cli_row {
+struct cli_row_series {
     struct slice database, table;
-    const struct tag *tags;
+    const struct tag *tags; /* Sorted by name. */
     size_t tag_count;
-    const struct cli_row_cell *cells; /* One for each field that cli_row_fields() was given. */
-    int64_t time_ns;
 };
 
-struct cli_row_column {
-    struct bytes name; /* Owned. */
-    enum field_type type;
+/* What is known about a field once it has had a value. */
+struct cli_row_label {
+    struct bytes text; /* Owned. What precedes its values, or for CSV its title. Empty before. */
+    uint32_t column;   /* CSV: its index in `titles`. */
 };
 
 struct cli_row_printer {
@@ -76,38 +80,43 @@ struct cli_row_printer {
     bool cleans;   /* For a terminal: control characters are printed as '?'. */
     bool raw;      /* Bytes that are not UTF-8 were printed. */
     const struct cli_row_field *fields; /* Borrowed. The fields of the rows that follow. */
-    uint32_t field_count;
-    uint64_t bytes; /* Bytes printed so far. */
+    uint64_t bytes;                     /* Bytes printed so far. */
     /* Rows and values left out, because line protocol cannot express them. */
     uint64_t unsaid_rows, unsaid_values;
+
+    struct cli_row_label *labels; /* Owned. One for each field. */
+    uint32_t label_capacity;
+    struct bytes head; /* Owned. The series as it is printed; empty if line protocol cannot. */
+    bool head_has_formula;
+    struct number_text_date date;
+    struct bytes line; /* Owned. */
 
     /* CSV: the columns of the header. Tags are sorted by name, fields are in the order in which
      * they were first seen. */
     struct bytes tags[CLI_ROW_TAGS_MAX]; /* Owned. */
     uint32_t tag_count;
-    struct cli_row_column *columns; /* Owned. */
-    uint32_t column_count, column_capacity;
-    uint32_t found;    /* The column that was last looked up. */
-    uint32_t *places;  /* Owned. The column of each field; UINT32_MAX: it has none. */
-    uint32_t *cells;   /* Owned. The row's cell for each column; UINT32_MAX: it has none. */
-    bool headed;       /* The header was printed, and still has all columns. */
-    struct bytes line; /* Owned. */
+    struct bytes *titles; /* Owned. There are index.used, each NAME:TYPE. */
+    uint32_t title_capacity;
+    struct key_index index;
+    bool headed; /* The header was printed, and still has all columns. */
 };
 
 void cli_row_fini(struct cli_row_printer *printer);
 
-/** Set the fields of the rows that follow. Borrowed until the next call. False: no memory. */
-bool cli_row_fields(struct cli_row_printer *printer, const struct cli_row_field *fields,
-                    uint32_t count);
+/* The next functions return false if there is no memory, or CSV would have too many tags. */
 
-/** For CSV, put a column into the header from the start. Other columns are added, with a new
- * header, when a row needs them. False: too many tags, or no memory. */
+/** For CSV, put a column into the header before the first series. Other columns are added, with a
+ * new header, when a row needs them. */
 bool cli_row_expect_tag(struct cli_row_printer *printer, struct slice name);
 bool cli_row_expect_field(struct cli_row_printer *printer, struct slice name, enum field_type type);
-/** For CSV, begin another table, with columns of its own. */
-void cli_row_forget(struct cli_row_printer *printer);
 
-/** Print a row. False: no memory, or too many tags. Write errors show in ferror() of the output. */
-bool cli_row_print(struct cli_row_printer *printer, const struct cli_row *row);
+/** Set the fields of the rows that follow. Borrowed until the next call. */
+bool cli_row_fields(struct cli_row_printer *printer, const struct cli_row_field *fields,
+                    uint32_t count);
+/** Set the series of the rows that follow. */
+bool cli_row_series(struct cli_row_printer *printer, const struct cli_row_series *series);
+/** Print a row, whose cells may be reordered. Write errors show in ferror() of the output. */
+bool cli_row_print(struct cli_row_printer *printer, int64_t time_ns, struct cli_row_cell *cells,
+                   uint32_t count);
 
 #endif

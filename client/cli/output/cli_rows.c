@@ -1,7 +1,6 @@
 #include "client/cli/output/cli_rows.h"
 
-#include <stdlib.h>
-#include <string.h>
+#include "client/lib/result.h"
 
 int cli_rows_parse_format(const struct cli_option *option, char *value)
 {
@@ -12,99 +11,88 @@ int cli_rows_parse_format(const struct cli_option *option, char *value)
 
 void cli_rows_fini(struct cli_rows *rows)
 {
-    free(rows->fields);
-    free(rows->cells);
+    columns_cells_fini(&rows->present);
 }
 
-static bool begin_part(struct cli_rows *rows, struct cli_row_printer *printer,
-                       const struct millrace_result *part, size_t columns)
+void cli_rows_buffer(FILE *out)
 {
-    uint32_t count = 0;
+    static char buffer[1 << 17]; /* The C library ignores a size without a buffer. */
 
-    if (columns > rows->capacity) {
-        struct cli_row_field *fields = realloc(rows->fields, columns * sizeof *fields);
-        struct cli_row_cell *cells;
+    (void)setvbuf(out, buffer, _IOFBF, sizeof buffer);
+}
 
-        if (fields == NULL)
+static bool is_same_series(const struct cli_rows *rows, uint32_t row, uint32_t other)
+{
+    for (uint32_t i = 0; i < rows->tag_count; i++) {
+        const struct column *tag = rows->tags[i];
+
+        if (tag->present[row] != tag->present[other] ||
+            (tag->present[row] && tag->values[row] != tag->values[other] &&
+             !slice_equal(columns_text(tag, row), columns_text(tag, other))))
             return false;
-        rows->fields = fields;
-        cells = realloc(rows->cells, columns * sizeof *cells);
-        if (cells == NULL)
-            return false;
-        rows->cells = cells;
-        rows->capacity = columns;
     }
-    for (size_t column = 0; column < columns; column++) {
-        const char *name = millrace_result_name(part, column);
-
-        if (millrace_result_kind(part, column) == MILLRACE_FIELD)
-            rows->fields[count++] = (struct cli_row_field){
-                {name, strlen(name)}, (enum field_type)millrace_result_type(part, column)};
-    }
-    return cli_row_fields(printer, rows->fields, count);
+    return true;
 }
 
-static struct cli_row_cell cell_of(const struct millrace_value *value)
+static bool begin_series(const struct cli_rows *rows, struct cli_row_printer *printer,
+                         struct cli_row_series series, uint32_t row)
 {
-    struct cli_row_cell cell = {.present = true};
-
-    switch (value->type) {
-    case MILLRACE_FLOAT_TYPE:
-        memcpy(&cell.bits, &value->as.f, sizeof cell.bits);
-        break;
-    case MILLRACE_BOOL_TYPE:
-        cell.bits = value->as.b != 0;
-        break;
-    case MILLRACE_STRING_TYPE:
-        cell.text = (struct slice){value->as.s.data, value->as.s.size};
-        break;
-    default:
-        cell.bits = value->as.u; /* Signed and unsigned integers share the same bits. */
-        break;
-    }
-    return cell;
-}
-
-static bool print_row(struct cli_rows *rows, struct cli_row_printer *printer, struct cli_row row,
-                      const struct millrace_result *part, size_t at)
-{
-    size_t columns = millrace_result_columns(part);
     struct tag tags[TAG_COUNT_MAX];
-    uint32_t field = 0, values = 0;
 
-    for (size_t column = 0; column < columns; column++) {
-        const char *name = millrace_result_name(part, column);
-        struct millrace_value value;
-        bool present = millrace_result_get(part, at, column, &value);
+    for (uint32_t i = 0; i < rows->tag_count && series.tag_count < TAG_COUNT_MAX; i++)
+        if (rows->tags[i]->present[row])
+            tags[series.tag_count++] = (struct tag){slice_from_text(rows->tags[i]->name),
+                                                    columns_text(rows->tags[i], row)};
+    series.tags = tags;
+    return cli_row_series(printer, &series);
+}
 
-        switch (millrace_result_kind(part, column)) {
-        case MILLRACE_TIME:
-            row.time_ns = value.as.i;
-            break;
-        case MILLRACE_TAG:
-            if (present && row.tag_count < TAG_COUNT_MAX)
-                tags[row.tag_count++] =
-                    (struct tag){{name, strlen(name)}, {value.as.s.data, value.as.s.size}};
-            break;
-        default:
-            rows->cells[field++] = present ? cell_of(&value) : (struct cli_row_cell){0};
-            values += present;
-            break;
-        }
+static uint32_t gather_cells(struct cli_rows *rows, uint32_t row)
+{
+    uint32_t first = rows->present.starts[row], count = rows->present.starts[row + 1] - first;
+
+    for (uint32_t i = 0; i < count; i++) {
+        uint32_t field = rows->present.places[first + i];
+        const struct column *column = rows->columns[field];
+
+        rows->cells[i] = (struct cli_row_cell){
+            field, column->values[row],
+            column->type == FIELD_STRING ? columns_text(column, row) : (struct slice){0}};
     }
-    row.tags = tags;
-    row.cells = rows->cells;
-    /* A part of a wide table may have none of a row's fields. */
-    return values == 0 || cli_row_print(printer, &row);
+    return count;
 }
 
 bool cli_rows_print(struct cli_rows *rows, struct cli_row_printer *printer, const char *database,
                     const char *table, const struct millrace_result *part)
 {
-    struct cli_row row = {.database = slice_from_text(database), .table = slice_from_text(table)};
-    bool ok = begin_part(rows, printer, part, millrace_result_columns(part));
+    struct cli_row_series series = {.database = slice_from_text(database),
+                                    .table = slice_from_text(table)};
+    uint32_t fields = 0, previous = UINT32_MAX;
+    bool ok;
 
-    for (size_t at = 0; at < millrace_result_rows(part) && ok && !ferror(printer->out); at++)
-        ok = print_row(rows, printer, row, part, at);
+    rows->tag_count = 0;
+    for (uint32_t i = 0; i < part->columns.count; i++) {
+        const struct column *column = &part->columns.columns[part->order[i]];
+
+        if (column->kind == COLUMN_TAG)
+            rows->tags[rows->tag_count++] = column;
+        if (column->kind != COLUMN_FIELD)
+            continue;
+        rows->columns[fields] = column;
+        rows->fields[fields++] =
+            (struct cli_row_field){slice_from_text(column->name), column->type};
+    }
+    ok = cli_row_fields(printer, rows->fields, fields) &&
+         columns_cells_list(&rows->present, rows->columns, fields, 0, part->columns.rows);
+    for (uint32_t i = 0; i < part->row_count && ok; i++) {
+        uint32_t row = part->rows[i], count = gather_cells(rows, row);
+
+        if (count == 0) /* A part of a wide table may have none of a row's fields. */
+            continue;
+        if (previous == UINT32_MAX || !is_same_series(rows, row, previous))
+            ok = begin_series(rows, printer, series, row);
+        previous = row;
+        ok = ok && cli_row_print(printer, result_time_ns(part, i), rows->cells, count);
+    }
     return ok;
 }

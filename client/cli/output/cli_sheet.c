@@ -20,9 +20,10 @@ static enum err no_memory(void)
 static enum err print_rows(struct cli_sheet *sheet, bool last)
 {
     struct millrace_result view = {.columns = sheet->rows};
-    enum err err =
-        is_format(sheet, "plot") ? result_order(&view, NULL, 0, 0) : result_keep(&view, NULL, 0);
+    enum err err;
 
+    view.columns.rows -= sheet->cells > 0;
+    err = is_format(sheet, "plot") ? result_order(&view, NULL, 0, 0) : result_keep(&view, NULL, 0);
     for (uint32_t i = 0; err == ERR_OK && i < view.columns.count; i++)
         view.order[i] = i;
     if (err == ERR_OK && !sheet->run.begun && !cli_print_name_columns(&view))
@@ -32,21 +33,30 @@ static enum err print_rows(struct cli_sheet *sheet, bool last)
             fputc('\n', sheet->out);
         sheet->run.more = !last;
         sheet->run.verbatim = sheet->verbatim;
+        sheet->run.colours = sheet->plot.colours;
         sheet->plot.table = sheet->table;
         if (is_format(sheet, "plot"))
             cli_plot(sheet->out, &view, &sheet->plot);
-        else if (is_format(sheet, "csv"))
-            cli_print_csv_part(sheet->out, &view, &sheet->run);
-        else if (is_format(sheet, "json"))
-            cli_print_json_part(sheet->out, &view, &sheet->run);
-        else
-            cli_print_table_part(sheet->out, &view, sheet->plot.colours, &sheet->run);
+        else if (!cli_print_result(sheet->out, sheet->format, &view, &sheet->run))
+            err = no_memory();
     }
     free(view.rows);
     free(view.order);
-    columns_clear(&sheet->rows);
-    memset(sheet->typed, 0, sizeof sheet->typed);
-    sheet->rows_size = 0;
+    if (sheet->cells == 0) {
+        columns_clear(&sheet->rows);
+        memset(sheet->typed, 0, sizeof sheet->typed);
+        sheet->rows_size = 0;
+        return err;
+    }
+    /* The incomplete row becomes the first. */
+    for (uint32_t i = 0; i < sheet->rows.count; i++) {
+        struct column *column = &sheet->rows.columns[i];
+
+        column->values[0] = column->values[view.columns.rows];
+        column->present[0] = column->present[view.columns.rows];
+        sheet->typed[i] = column->present[0] != 0;
+    }
+    sheet->rows.rows = 1;
     return err;
 }
 
@@ -206,9 +216,9 @@ static enum field_type common_type(const struct cli_sheet *sheet, uint32_t at,
     return FIELD_INT;
 }
 
-static enum err set_cell(struct cli_sheet *sheet, uint32_t at, const struct statement_item *cell)
+static enum err set_cell(struct cli_sheet *sheet, uint32_t at, enum field_type type,
+                         const struct statement_item *cell)
 {
-    enum field_type type = common_type(sheet, at, cell);
     char time[CLI_PRINT_CELL_MAX];
     struct slice text = cell->text;
 
@@ -218,20 +228,14 @@ static enum err set_cell(struct cli_sheet *sheet, uint32_t at, const struct stat
         columns_set(&sheet->rows, at, cell->bits);
         return ERR_OK;
     }
-    if (cell->kind == STATEMENT_TIME) {
-        if (cell->offset_s == 0)
-            cli_print_time((int64_t)cell->bits, time);
-        else
-            cli_print_time_ahead((int64_t)cell->bits, cell->offset_s * INT64_C(1000000000), time);
-        text = (struct slice){time, strlen(time)};
-    }
+    if (cell->kind == STATEMENT_TIME)
+        text = cli_print_time_ahead((int64_t)cell->bits, cell->offset_s, time);
     sheet->rows_size += text.size;
     return columns_set_string(&sheet->rows, at, text.data, text.size);
 }
 
-static enum err add_row(struct cli_sheet *sheet)
+static enum err begin_row(struct cli_sheet *sheet)
 {
-    struct reader reader = reader_on(sheet->row.data, sheet->row.size);
     struct statement_item cell = {.kind = FIELD_STRING};
     enum err err;
 
@@ -242,17 +246,9 @@ static enum err add_row(struct cli_sheet *sheet)
     for (uint32_t i = 0; err == ERR_OK && i < sheet->tags; i++) {
         cell.text = sheet->tag_texts[i];
         if (cell.text.size > 0) /* InfluxQL returns '' for a missing tag. */
-            err = set_cell(sheet, sheet->times + i, &cell);
-    }
-    for (uint32_t i = 0; err == ERR_OK && statement_get_item(&reader, &cell) == ERR_OK; i++) {
-        if (cell.kind != STATEMENT_NULL)
-            err = set_cell(sheet, column_of(sheet, i), &cell);
+            err = set_cell(sheet, sheet->times + i, FIELD_STRING, &cell);
     }
     sheet->rows_size += (size_t)sheet->rows.count * CELL_SIZE;
-    sheet->cells = 0;
-    bytes_clear(&sheet->row);
-    if (err == ERR_OK && sheet->rows_size >= PRINT_SIZE && !is_format(sheet, "plot"))
-        err = print_rows(sheet, false);
     return err;
 }
 
@@ -260,16 +256,24 @@ static enum err take_cell(struct cli_sheet *sheet, const struct statement_item *
 {
     enum err err = sheet->settled ? ERR_OK : settle(sheet, cell->kind == STATEMENT_TIME);
     uint32_t at = column_of(sheet, sheet->cells);
+    enum field_type type = 0;
 
-    /* Fields of one name may have another type in each table. */
-    if (err == ERR_OK && cell->kind != STATEMENT_NULL && common_type(sheet, at, cell) == 0)
-        err = print_rows(sheet, false);
     if (err != ERR_OK)
         return err;
-    statement_put_item(cell, &sheet->row);
-    if (sheet->row.failed)
-        return no_memory();
-    return ++sheet->cells + sheet->tags == sheet->rows.count ? add_row(sheet) : ERR_OK;
+    /* Fields of one name may have another type in each table. */
+    if (cell->kind != STATEMENT_NULL && (type = common_type(sheet, at, cell)) == 0) {
+        type = type_of(sheet, cell);
+        err = print_rows(sheet, false);
+    }
+    if (err == ERR_OK && sheet->cells == 0)
+        err = begin_row(sheet);
+    if (err == ERR_OK && type != 0)
+        err = set_cell(sheet, at, type, cell);
+    if (err != ERR_OK || ++sheet->cells + sheet->tags < sheet->rows.count)
+        return err;
+    sheet->cells = 0;
+    return sheet->rows_size >= PRINT_SIZE && !is_format(sheet, "plot") ? print_rows(sheet, false)
+                                                                       : ERR_OK;
 }
 
 enum err cli_sheet_take(struct cli_sheet *sheet, const struct statement_item *item)
@@ -300,6 +304,5 @@ void cli_sheet_fini(struct cli_sheet *sheet)
 {
     bytes_fini(&sheet->head);
     bytes_fini(&sheet->shape);
-    bytes_fini(&sheet->row);
     columns_fini(&sheet->rows);
 }

@@ -35,8 +35,7 @@ struct cli_sheet {
     uint32_t times, tags;
     struct slice tag_texts[COLUMNS_MAX]; /* Borrowed from `head`. */
     bool typed[COLUMNS_MAX];             /* A field has a value in `rows`, which fixes its type. */
-    struct bytes row;                    /* The cells of a row that is not complete. */
-    uint32_t cells;                      /* The number of those cells. */
+    uint32_t cells;                      /* The cells of the last row, unless it is complete. */
     struct cli_print_run run;
     bool printed; /* A table has ended. */
 };

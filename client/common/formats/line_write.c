@@ -1,8 +1,5 @@
 #include "client/common/formats/line_write.h"
 
-#include <inttypes.h>
-#include <math.h>
-#include <stdio.h>
 #include <string.h>
 
 #include "storage/text/number_text.h"
@@ -86,65 +83,68 @@ static bool can_say_value(enum line_dialect dialect, enum field_type type, uint6
 {
     if (type == FIELD_STRING && dialect == LINE_PORTABLE)
         return text.size == 0 || memchr(text.data, '\n', text.size) == NULL;
-    return type != FIELD_FLOAT || isfinite(float_from_bits(bits));
+    return type != FIELD_FLOAT || number_text_is_finite(bits);
 }
 
 static void put_string(enum line_dialect dialect, struct slice text, struct bytes *out)
 {
+    size_t from = 0;
+
     bytes_put_u8(out, '"');
     for (size_t i = 0; i < text.size; i++) {
         bool ends_line = text.data[i] == '\n' && dialect == LINE_VICTORIA;
 
-        if (text.data[i] == '"' || text.data[i] == '\\' || ends_line)
-            bytes_put_u8(out, '\\');
-        bytes_put_u8(out, ends_line ? 'n' : (uint8_t)text.data[i]);
+        if (text.data[i] != '"' && text.data[i] != '\\' && !ends_line)
+            continue;
+        bytes_put(out, text.data + from, i - from);
+        bytes_put_text(out, ends_line ? "\\n" : "\\");
+        from = i + ends_line;
     }
+    if (from < text.size)
+        bytes_put(out, text.data + from, text.size - from);
     bytes_put_u8(out, '"');
 }
 
-static void put_number(enum field_type type, uint64_t bits, struct bytes *out)
-{
-    char number[NUMBER_TEXT_SIZE];
-
-    if (type == FIELD_FLOAT) {
-        number_text_float_g(float_from_bits(bits), number);
-        bytes_put_text(out, number);
-    } else {
-        if (type == FIELD_INT)
-            (void)snprintf(number, sizeof number, "%" PRId64 "i", (int64_t)bits);
-        else if (type == FIELD_UINT)
-            (void)snprintf(number, sizeof number, "%" PRIu64 "u", bits);
-        else
-            (void)snprintf(number, sizeof number, "%s", bits != 0 ? "true" : "false");
-        bytes_put_text(out, number);
-    }
-}
-
 bool line_write_field_as(enum line_dialect dialect, bool first, struct slice name,
-                         enum field_type type, uint64_t bits, struct slice text, struct bytes *out)
+                         struct bytes *label, enum field_type type, uint64_t bits,
+                         struct slice text, struct bytes *out)
 {
-    if (!can_say_field(dialect, name) || !can_say_value(dialect, type, bits, text))
+    struct bytes *own = label != NULL ? label : out;
+    struct slice before;
+    size_t start = out->size;
+
+    if (!can_say_value(dialect, type, bits, text))
         return false;
-    bytes_put_u8(out, first ? ' ' : ',');
-    put_name(dialect, name, ", =", "\"", out);
-    bytes_put_u8(out, '=');
-    if (type == FIELD_STRING)
+    if (label == NULL || label->size == 0) {
+        if (!can_say_field(dialect, name))
+            return false;
+        bytes_put_u8(own, ',');
+        put_name(dialect, name, ", =", "\"", own);
+        bytes_put_u8(own, '=');
+    }
+    out->failed |= own->failed;
+    before = label != NULL ? bytes_slice(label) : (struct slice){"", 0};
+    if (type == FIELD_STRING) {
+        bytes_put(out, before.data, before.size);
         put_string(dialect, text, out);
-    else
-        put_number(type, bits, out);
+    } else {
+        number_text_put(out, before, type, bits);
+    }
+    if (type == FIELD_INT || type == FIELD_UINT)
+        bytes_put_u8(out, type == FIELD_INT ? 'i' : 'u');
+    if (first && !out->failed)
+        out->data[start] = ' ';
     return true;
 }
 
 bool line_write_field(bool first, struct slice name, enum field_type type, uint64_t bits,
                       struct slice text, struct bytes *out)
 {
-    return line_write_field_as(LINE_MILLRACE, first, name, type, bits, text, out);
+    return line_write_field_as(LINE_MILLRACE, first, name, NULL, type, bits, text, out);
 }
 
 void line_write_time(int64_t time_ns, struct bytes *out)
 {
-    char number[NUMBER_TEXT_SIZE];
-
-    (void)snprintf(number, sizeof number, " %" PRId64 "\n", time_ns);
-    bytes_put_text(out, number);
+    number_text_put(out, (struct slice){" ", 1}, FIELD_INT, (uint64_t)time_ns);
+    bytes_put_u8(out, '\n');
 }

@@ -40,8 +40,10 @@ bool line_write_head_as(enum line_dialect dialect, struct slice table, const str
  * nothing was appended. */
 bool line_write_field(bool first, struct slice name, enum field_type type, uint64_t bits,
                       struct slice text, struct bytes *out);
+/** `label`, unless it is NULL, keeps the escaped name for the next call. It is empty at first. */
 bool line_write_field_as(enum line_dialect dialect, bool first, struct slice name,
-                         enum field_type type, uint64_t bits, struct slice text, struct bytes *out);
+                         struct bytes *label, enum field_type type, uint64_t bits,
+                         struct slice text, struct bytes *out);
 
 /** Append the time in ns and the newline. */
 void line_write_time(int64_t time_ns, struct bytes *out);

@@ -41,19 +41,16 @@ static void print_problem(void *ctx, const char *path, const char *reason)
 
 static void print_leaf(void *ctx, const struct line_field *leaf)
 {
-    char number[NUMBER_TEXT_SIZE];
+    char number[NUMBER_TEXT_VALUE_SIZE];
 
     ++*(uint32_t *)ctx;
     printf("  %.*s = ", (int)leaf->name.size, leaf->name.data);
     if (leaf->type == FIELD_STRING) {
         printf("\"%s\"\n", quote(leaf->text).text);
-    } else if (leaf->type == FIELD_FLOAT) {
-        number_text_float_g(float_from_bits(leaf->bits), number);
-        puts(number);
-    } else if (leaf->type == FIELD_UINT) {
-        printf("%" PRIu64 "\n", leaf->bits);
     } else {
-        printf("%" PRId64 "\n", (int64_t)leaf->bits);
+        *number_text_value(number, leaf->type == FIELD_BOOL ? FIELD_INT : leaf->type, leaf->bits) =
+            '\0';
+        puts(number);
     }
 }
 

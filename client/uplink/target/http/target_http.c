@@ -7,6 +7,7 @@
 #include "client/common/formats/line_write.h"
 #include "client/uplink/target/http/http_batch.h"
 #include "client/uplink/target/target_page.h"
+#include "storage/query/columns_cells.h"
 #include "storage/text/quote.h"
 
 enum { VALUES_MAX = 64 * 1024 }; /* The most values in a page. */
@@ -16,7 +17,9 @@ struct http {
     struct pace pace;
     struct http_post *post; /* Owned. */
     struct http_batch batch;
-    struct bytes head; /* The table and tags of the series that is being written. */
+    struct bytes head;                /* The table and tags of the series that is being written. */
+    struct columns_cells cells;       /* The values of the page. */
+    struct bytes labels[COLUMNS_MAX]; /* The escaped names of its fields. */
 };
 
 static struct http *http_of(struct target *target)
@@ -55,11 +58,12 @@ static void skip_value(struct target_page_reader *reader, const struct column *c
     target_page_skip(reader, TARGET_UNWRITABLE, row, column->type, column->values[row], why);
 }
 
-static bool put_field(struct http *http, const struct column *column, uint32_t row, bool first)
+static bool put_field(struct http *http, const struct column *column, struct bytes *label,
+                      uint32_t row, bool first)
 {
     bool fits = column->type == FIELD_UINT && !is_huge(column, row);
 
-    return line_write_field_as(http->batch.dialect, first, slice_from_text(column->name),
+    return line_write_field_as(http->batch.dialect, first, slice_from_text(column->name), label,
                                fits ? FIELD_INT : column->type, column->values[row],
                                column->type == FIELD_STRING ? columns_text(column, row)
                                                             : (struct slice){"", 0},
@@ -73,26 +77,28 @@ static enum err put_line(struct http *http, struct target_page_reader *reader, u
 {
     struct http_batch *batch = &http->batch;
     size_t before = batch->text.size;
+    const uint32_t *starts = http->cells.starts + (row - reader->page->first);
     uint32_t values = 0;
 
     bytes_put(&batch->text, http->head.data, http->head.size);
-    for (uint32_t i = 0; i < reader->field_count; i++) {
-        const struct column *column = reader->fields[i];
+    for (uint32_t i = starts[0]; i < starts[1]; i++) {
+        const struct column *column = reader->fields[http->cells.places[i]];
+        struct bytes *label = &http->labels[http->cells.places[i]];
         enum err err;
 
-        if (!column->present[row] || !target_page_is_value(column->type, column->values[row]))
+        if (!target_page_is_value(column->type, column->values[row]))
             continue;
         *groups |= (unsigned)group_of(column, row);
         if (group_of(column, row) != group)
             continue;
-        if (put_field(http, column, row, values == 0)) {
+        if (put_field(http, column, label, row, values == 0)) {
             values++;
             continue;
         }
         err = http_batch_find_dialect(batch);
         if (err != ERR_OK)
             return err;
-        if (put_field(http, column, row, values == 0))
+        if (put_field(http, column, label, row, values == 0))
             values++;
         else
             skip_value(reader, column, row);
@@ -135,6 +141,11 @@ static enum err put_rows(struct http *http, struct target_page_reader *reader)
     struct err_note head = {.code = ERR_OK};
     enum err err = ERR_OK;
 
+    if (!columns_cells_list(&http->cells, reader->fields, reader->field_count, page->first,
+                            page->count))
+        return err_set(ERR_NO_MEMORY, "lines for the center");
+    for (uint32_t i = 0; i < reader->field_count; i++)
+        bytes_clear(&http->labels[i]);
     for (uint32_t row = page->first; row < page->first + page->count && err == ERR_OK; row++) {
         unsigned groups = GROUP_USUAL;
 
@@ -231,6 +242,9 @@ static void http_free(struct target *target)
     http_post_free(http->post);
     http_batch_fini(&http->batch);
     bytes_fini(&http->head);
+    columns_cells_fini(&http->cells);
+    for (uint32_t i = 0; i < COLUMNS_MAX; i++)
+        bytes_fini(&http->labels[i]);
     free(http);
 }
 

@@ -56,17 +56,6 @@ static void text_fini(struct influxql_response *response)
 
 /* ---- Cells --------------------------------------------------------------------------------- */
 
-/* Reserve `size` bytes at the end of `out`. Returns NULL if there is no memory. */
-static inline char *reserve(struct bytes *out, size_t size)
-{
-    if (out->capacity - out->size < size) {
-        if (bytes_add(out, size) == NULL)
-            return NULL;
-        out->size -= size;
-    }
-    return (char *)out->data + out->size;
-}
-
 static inline void end_at(struct bytes *out, const char *at)
 {
     out->size = (size_t)(at - (char *)out->data);
@@ -109,10 +98,8 @@ static inline char *put_value(struct influxql_response *response, char *at,
         return number_text_int(at, (int64_t)cell->bits);
     if (cell->type == INFLUXQL_CELL_TIME)
         return put_time(response, at, cell, json);
-    if (cell->type == FIELD_UINT)
-        return number_text_uint(at, cell->bits);
-    if (cell->type == FIELD_BOOL)
-        return stpcpy(at, cell->bits != 0 ? "true" : "false");
+    if (cell->type == FIELD_UINT || cell->type == FIELD_BOOL)
+        return number_text_value(at, (enum field_type)cell->type, cell->bits);
     return json ? stpcpy(at, "null") : at;
 }
 
@@ -165,14 +152,10 @@ static inline __attribute__((always_inline)) bool copy_plain(char *at, struct sl
 
 static void csv_text(struct bytes *out, struct slice text)
 {
-    bool quoted = text.size > 0 && (text.data[0] == ' ' || text.data[0] == '\t');
-
-    for (size_t i = 0; i < text.size && !quoted; i++)
-        quoted = text.data[i] <= ',' && strchr(",\"\r\n", text.data[i]) != NULL;
-    if (quoted)
+    if (text.size > 0 && (text.data[0] == ' ' || text.data[0] == '\t'))
         quoted_text_csv(out, '\0', text);
     else
-        bytes_put(out, text.data, text.size);
+        quoted_text_csv_if_needed(out, ',', text);
 }
 
 /* Write a string at `at`, which is the end of the output and has space for it and two quotes.
@@ -190,7 +173,7 @@ static inline __attribute__((always_inline)) char *put_string(struct bytes *out,
         quoted_text_json(out, text);
     else
         csv_text(out, text);
-    return reserve(out, RESERVE);
+    return number_text_reserve(out, RESERVE);
 }
 
 /* ---- Runs ---------------------------------------------------------------------------------- */
@@ -202,7 +185,7 @@ static inline char *ensure_space(struct bytes *out, char *at, char **end, size_t
     if ((size_t)(*end - at) >= size)
         return at;
     end_at(out, at);
-    at = reserve(out, size);
+    at = number_text_reserve(out, size);
     *end = (char *)out->data + out->capacity;
     return at;
 }
@@ -255,7 +238,7 @@ static inline __attribute__((always_inline)) uint32_t put_rows(struct influxql_r
 
     do {
         int64_t time_ns = run->times_ns[row];
-        char *at = reserve(out, head.size + RESERVE + 1), *time_at;
+        char *at = number_text_reserve(out, head.size + RESERVE + 1), *time_at;
 
         if (at == NULL)
             return end;
@@ -355,7 +338,7 @@ static uint32_t csv_run(struct influxql_response *response, const struct influxq
 
     if (text == NULL)
         return run->count;
-    if (text->head.failed || reserve(&text->head, SHORT_HEAD) == NULL) {
+    if (text->head.failed || number_text_reserve(&text->head, SHORT_HEAD) == NULL) {
         response->out->failed = true;
         return run->count;
     }
@@ -371,7 +354,7 @@ static void csv_row(struct influxql_response *response, const struct influxql_ce
         return;
     put_all(out, &text->head);
     for (uint32_t i = 0; i < response->column_count; i++) {
-        char *at = reserve(out, RESERVE);
+        char *at = number_text_reserve(out, RESERVE);
 
         if (at == NULL)
             return;
@@ -466,14 +449,14 @@ static inline __attribute__((always_inline)) void syntax(struct json_writer *wri
         lay_out(writer, text);
         return;
     }
-    at = reserve(writer->out, size + 1);
+    at = number_text_reserve(writer->out, size + 1);
     if (at != NULL)
         end_at(writer->out, mempcpy(at, text, size));
 }
 
 static void json_text(struct bytes *out, struct slice text)
 {
-    char *at = reserve(out, text.size + 2);
+    char *at = number_text_reserve(out, text.size + 2);
 
     if (at != NULL)
         at = put_string(out, at, text, true);
@@ -555,7 +538,7 @@ static void pretty_row(struct influxql_response *response, const struct influxql
 
     syntax(&writer, first ? ",\"values\":[[" : ",[");
     for (uint32_t i = 0; i < response->column_count; i++) {
-        char *at = reserve(writer.out, RESERVE);
+        char *at = number_text_reserve(writer.out, RESERVE);
 
         if (cells[i].type == FIELD_STRING)
             quoted_text_json(writer.out, cells[i].text);
@@ -573,7 +556,7 @@ static inline void plain_row(struct influxql_response *response, const struct in
 
     if (first)
         bytes_put_text(out, ",\"values\":");
-    at = reserve(out, RESERVE);
+    at = number_text_reserve(out, RESERVE);
     if (at == NULL)
         return;
     *at++ = first ? '[' : ',';
@@ -585,7 +568,7 @@ static inline void plain_row(struct influxql_response *response, const struct in
         } else {
             end_at(out, put_value(response, at, &cells[i], true));
         }
-        at = reserve(out, RESERVE);
+        at = number_text_reserve(out, RESERVE);
         if (at == NULL)
             return;
     }

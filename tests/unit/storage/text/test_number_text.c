@@ -134,32 +134,68 @@ Test(number_text, utc_matches_the_c_library_from_year_0_to_9999)
     cr_assert_str_empty(text);
 }
 
-Test(number_text, float_g_adds_digits_only_when_needed)
+/* A buffer of the promised size lets the sanitizer see a write beyond it. */
+static const char *value_text(enum field_type type, uint64_t bits)
 {
-    number_text_float_g(1e21, text);
-    cr_assert_str_eq(text, "1e+21");
-    number_text_float_g(0.7999999999999999, text);
-    cr_assert_str_eq(text, "0.7999999999999999");
-    number_text_float_g(-2.2250738585072014e-308, text);
-    cr_assert_str_eq(text, "-2.2250738585072014e-308");
+    static char small[NUMBER_TEXT_VALUE_SIZE];
+
+    *number_text_value(small, type, bits) = '\0';
+    return small;
 }
 
-Test(number_text, float_g_is_the_first_precision_that_reads_back)
+Test(number_text, a_value_has_only_the_digits_that_it_needs)
+{
+    static const char *const floats[] = {"0",
+                                         "-0",
+                                         "0.0001",
+                                         "1e-05",
+                                         "1.2e-05",
+                                         "999999999999999",
+                                         "1e+15",
+                                         "1234567890123456",
+                                         "12345678901234568",
+                                         "1.234567890123456e+16",
+                                         "1e+21",
+                                         "0.7999999999999999",
+                                         "5e-324",
+                                         "-2.2250738585072014e-308",
+                                         "inf",
+                                         "-inf",
+                                         "nan",
+                                         "-nan"};
+    struct bytes out = {0};
+
+    for (size_t i = 0; i < sizeof floats / sizeof *floats; i++)
+        cr_assert_str_eq(value_text(FIELD_FLOAT, float_to_bits(strtod(floats[i], NULL))),
+                         floats[i]);
+    number_text_put(&out, (struct slice){0}, FIELD_INT, UINT64_MAX);
+    number_text_put(&out, slice_from_text(","), FIELD_UINT, UINT64_MAX);
+    number_text_put(&out, slice_from_text(" b="), FIELD_BOOL, 1);
+    cr_assert(slice_is(bytes_text(&out), "-1,18446744073709551615 b=true"));
+    bytes_fini(&out);
+}
+
+/* Only subnormal floats and powers of two can have a shorter text than printf() finds. */
+Test(number_text, a_float_value_is_the_first_precision_of_printf_that_reads_back)
 {
     uint64_t state = seed_of_run("float_g");
 
-    for (uint64_t i = 0; i < 20000; i++) {
-        uint64_t bits = i < 4096 ? i << 52 : seed_next(&state) >> (i % 8 == 0 ? i % 61 : 0);
+    for (uint64_t i = 0; i < 30000; i++) {
+        double value = float_from_bits(seed_next(&state));
         char expected[NUMBER_TEXT_SIZE];
-        double value;
 
-        memcpy(&value, &bits, sizeof value);
+        if (i % 3 > 0) { /* Any number of digits, around the limits of the exponent. */
+            (void)snprintf(expected, sizeof expected, "%" PRIu64 "e%d",
+                           seed_next(&state) >> seed_below(&state, 64),
+                           (int)seed_below(&state, 40) - 24);
+            value = strtod(expected, NULL);
+        }
         for (int digits = 15; digits <= 17; digits++) {
             (void)snprintf(expected, sizeof expected, "%.*g", digits, value);
             if (strtod(expected, NULL) == value)
                 break;
         }
-        number_text_float_g(value, text);
-        cr_assert_str_eq(text, expected);
+        if (float_to_bits(value) << 12 != 0 && float_to_bits(value) << 1 >> 53 != 0)
+            cr_assert_str_eq(value_text(FIELD_FLOAT, float_to_bits(value)), expected);
     }
 }

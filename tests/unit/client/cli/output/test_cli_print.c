@@ -69,7 +69,7 @@ Test(cli_print, table_lines_up_and_shows_no_control_bytes)
     size_t size;
     FILE *file = open_memstream(&text, &size);
 
-    cli_print_table(file, result, false);
+    cr_assert(cli_print_result(file, "table", result, &(struct cli_print_run){0}));
     cr_assert_str_eq(printed(file, &text), "time                    host      load  note\n"
                                            "1970-01-01T00:00:00Z    a          0.1  \n"
                                            "1970-01-01T00:00:01.5Z  a          nan  say \"x\",?\n"
@@ -100,7 +100,7 @@ Test(cli_print, csv_quotes_what_needs_it)
     size_t size;
     FILE *file = open_memstream(&text, &size);
 
-    cli_print_csv_part(file, result, &(struct cli_print_run){0});
+    cr_assert(cli_print_result(file, "csv", result, &(struct cli_print_run){0}));
     cr_assert_str_eq(printed(file, &text), "time,host,load,note\n"
                                            "1970-01-01T00:00:00Z,a,0.1,\n"
                                            "1970-01-01T00:00:01.5Z,a,nan,\"say \"\"x\"\",\n\"\n"
@@ -116,7 +116,7 @@ Test(cli_print, json_is_an_array_of_objects_with_null_for_nan)
     size_t size;
     FILE *file = open_memstream(&text, &size);
 
-    cli_print_json(file, result);
+    cr_assert(cli_print_result(file, "json", result, &(struct cli_print_run){0}));
     cr_assert_str_eq(printed(file, &text),
                      "[\n"
                      "{\"time\":\"1970-01-01T00:00:00Z\",\"host\":\"a\",\"load\":0.1},\n"

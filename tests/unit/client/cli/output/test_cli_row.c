@@ -30,16 +30,11 @@ static char *print(enum cli_row_format format, struct cli_row_printer *printer)
 {
     const struct tag first = {text_of("host"), text_of("a b")};
     const struct tag second = {text_of("disk"), text_of("\"x\"")};
-    const struct cli_row_cell all[] = {
-        {true, bits_of(0.1), {0}}, {true, 0, text_of("say \"y\"")}, {true, UINT64_MAX, {0}}};
-    const struct cli_row_cell nan[] = {{true, bits_of(NAN), {0}}, {0}, {0}};
-    const struct cli_row_cell one[] = {{true, bits_of(1), {0}}, {true, 0, text_of("")}, {0}};
-    struct cli_row row = {.database = text_of("d"),
-                          .table = text_of("t,1"),
-                          .tags = &first,
-                          .tag_count = 1,
-                          .cells = all,
-                          .time_ns = 1};
+    struct cli_row_cell all[] = {
+        {0, bits_of(0.1), {0}}, {1, 0, text_of("say \"y\"")}, {2, UINT64_MAX, {0}}};
+    struct cli_row_cell nan = {0, bits_of(NAN), {0}};
+    struct cli_row_cell one[] = {{0, bits_of(1), {0}}, {1, 0, text_of("")}};
+    struct cli_row_series series = {text_of("d"), text_of("t,1"), &first, 1};
     char *text;
     size_t size;
 
@@ -47,14 +42,12 @@ static char *print(enum cli_row_format format, struct cli_row_printer *printer)
     cr_assert(cli_row_expect_tag(printer, first.name));
     cr_assert(cli_row_expect_tag(printer, second.name));
     cr_assert(cli_row_fields(printer, fields, 3));
-    cr_assert(cli_row_print(printer, &row));
-    row.cells = nan;
-    row.time_ns = 2;
-    cr_assert(cli_row_print(printer, &row));
-    row.tags = &second;
-    row.cells = one;
-    row.time_ns = -1000000000;
-    cr_assert(cli_row_print(printer, &row));
+    cr_assert(cli_row_series(printer, &series));
+    cr_assert(cli_row_print(printer, 1, all, 3));
+    cr_assert(cli_row_print(printer, 2, &nan, 1));
+    series.tags = &second;
+    cr_assert(cli_row_series(printer, &series));
+    cr_assert(cli_row_print(printer, -1000000000, one, 2));
     (void)fclose(printer->out);
     cr_assert_eq(printer->bytes, size);
     cli_row_fini(printer);
@@ -105,22 +98,53 @@ Test(cli_row, csv_has_a_new_header_when_a_row_has_what_it_lacks)
 {
     const struct tag tag = {text_of("host"), text_of("a")};
     const struct cli_row_field more = {text_of("n"), FIELD_INT};
-    const struct cli_row_cell cell = {true, 7, {0}};
-    struct cli_row row = {.tags = &tag, .cells = &cell, .table = text_of("t")};
+    struct cli_row_cell cell = {0, 7, {0}};
+    struct cli_row_series series = {.tags = &tag, .table = text_of("t")};
     struct cli_row_printer printer = {.format = CLI_ROW_CSV};
     char *text;
     size_t size;
 
     printer.out = open_memstream(&text, &size);
     cr_assert(cli_row_fields(&printer, &more, 1));
-    cr_assert(cli_row_print(&printer, &row));
-    row.tag_count = 1;
-    cr_assert(cli_row_print(&printer, &row));
-    cr_assert(cli_row_print(&printer, &row));
+    cr_assert(cli_row_series(&printer, &series));
+    cr_assert(cli_row_print(&printer, 0, &cell, 1));
+    series.tag_count = 1;
+    cr_assert(cli_row_series(&printer, &series));
+    cr_assert(cli_row_print(&printer, 0, &cell, 1));
+    cr_assert(cli_row_print(&printer, 0, &cell, 1));
     (void)fclose(printer.out);
     cr_assert_str_eq(text, "time,n:integer\n1970-01-01T00:00:00Z,7\n"
                            "time,host:tag,n:integer\n1970-01-01T00:00:00Z,a,7\n"
                            "1970-01-01T00:00:00Z,a,7\n");
+    cli_row_fini(&printer);
+    free(text);
+}
+
+Test(cli_row, csv_puts_cells_under_their_titles_and_marks_each_row_with_a_formula)
+{
+    const struct tag tag = {text_of("k"), text_of("=a")};
+    struct cli_row_cell both[] = {{0, bits_of(1e-5), {0}}, {2, 7, {0}}},
+                        formula = {1, 0, text_of("@b")};
+    struct cli_row_series series = {.tags = &tag, .tag_count = 1};
+    struct cli_row_printer printer = {.format = CLI_ROW_CSV};
+    char *text;
+    size_t size;
+
+    printer.out = open_memstream(&text, &size);
+    for (int i = 2; i >= 0; i--)
+        cr_assert(cli_row_expect_field(&printer, fields[i].name, fields[i].type));
+    cr_assert(cli_row_fields(&printer, fields, 3));
+    cr_assert(cli_row_series(&printer, &series));
+    cr_assert(cli_row_print(&printer, 0, both, 2));
+    series.tag_count = 0;
+    cr_assert(cli_row_series(&printer, &series));
+    cr_assert(cli_row_print(&printer, 0, both, 1));
+    cr_assert(cli_row_print(&printer, 0, &formula, 1));
+    (void)fclose(printer.out);
+    cr_assert_str_eq(text, "time,k:tag,u:unsigned,s:string,f:float\n"
+                           "\"1970-01-01T00:00:00Z\",\"'=a\",7,,1e-05\n"
+                           "1970-01-01T00:00:00Z,,7,,\n"
+                           "\"1970-01-01T00:00:00Z\",,,\"'@b\",\n");
     cli_row_fini(&printer);
     free(text);
 }
@@ -143,12 +167,12 @@ Test(cli_row, a_wide_row_becomes_several_lines)
     for (uint32_t i = 0; i < WIDE; i++) {
         (void)snprintf(names[i], sizeof names[i], "f%u", (unsigned)i);
         wide[i] = (struct cli_row_field){text_of(names[i]), FIELD_INT};
-        cells[i] = (struct cli_row_cell){.present = true, .bits = i};
+        cells[i] = (struct cli_row_cell){.field = i, .bits = i};
     }
     printer.out = open_memstream(&text, &size);
     cr_assert(cli_row_fields(&printer, wide, WIDE));
-    cr_assert(cli_row_print(
-        &printer, &(struct cli_row){.table = text_of("t"), .cells = cells, .time_ns = 1}));
+    cr_assert(cli_row_series(&printer, &(struct cli_row_series){.table = text_of("t")}));
+    cr_assert(cli_row_print(&printer, 1, cells, WIDE));
     (void)fclose(printer.out);
     line_parser_init(&parser, 1);
     line_parser_feed(&parser, text, size, 0);

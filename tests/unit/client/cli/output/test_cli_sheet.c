@@ -40,6 +40,9 @@ Test(cli_sheet, series_with_the_same_columns_make_one_table_whatever_their_types
         {"csv", "Sa Th Cv i1 Sb Cv i2 R", "table,h,v\na,h,1\n\ntable,v\nb,2\n"},
         {"csv", "S C0 C0 Cv i1 i2 i3 R", "0::field,0,v\n1,2,3\n"},
         {"csv", "Sa Cname Cv t0 i1 R", "name,table,v\n1970-01-01T00:00:00Z,a,1\n"},
+        {"json", "S Ca Cb Cc sx - i1 sy i2 sz - sw i3 R",
+         "[\n{\"a\":\"x\",\"c\":1},\n{\"a\":\"y\",\"b\":2,\"c\":\"z\"},\n{\"b\":\"w\",\"c\":3}\n]"
+         "\n"},
         {"table", "S Cuser R", "user\n(0 rows)\n"},
         {"csv", "S Cv i1 -", ""},
     };

@@ -69,15 +69,16 @@ static void make_row(struct written *row, const struct table *table, uint64_t *c
             row->tags[row->tag_count++] =
                 (struct tag){table->tags[i], random_text(chance, 1, row->buffer[i])};
     for (uint32_t i = 0; i < FIELDS; i++) {
-        struct cli_row_cell *cell = &row->cells[i];
+        struct cli_row_cell *cell = &row->cells[row->cell_count];
 
-        *cell = (struct cli_row_cell){.present = i == 0 || seed_below(chance, 2) == 0,
-                                      .bits = random_bits(chance)};
+        if (i > 0 && seed_below(chance, 2) == 0)
+            continue;
+        *cell = (struct cli_row_cell){.field = i, .bits = random_bits(chance)};
         if (table->fields[i].type == FIELD_BOOL)
             cell->bits &= 1;
         if (table->fields[i].type == FIELD_STRING)
             cell->text = random_text(chance, 0, row->buffer[TAGS + i]);
-        row->cell_count += cell->present;
+        row->cell_count++;
     }
     row->time_ns = (int64_t)random_bits(chance);
 }
@@ -97,11 +98,11 @@ static void assert_row(const struct line *line, const struct table *table,
     for (uint32_t i = 0; i < line->field_count; i++) {
         const struct line_field *field = &line->fields[i];
 
-        for (uint32_t own = 0; own < FIELDS; own++) {
-            if (!slice_equal(field->name, table->fields[own].name))
+        for (uint32_t own = 0; own < row->cell_count; own++) {
+            if (!slice_equal(field->name, table->fields[row->cells[own].field].name))
                 continue;
             found++;
-            cr_assert_eq(field->type, table->fields[own].type);
+            cr_assert_eq(field->type, table->fields[row->cells[own].field].type);
             if (field->type == FIELD_STRING)
                 cr_assert(slice_equal(field->text, row->cells[own].text));
             else
@@ -151,12 +152,10 @@ static void print_and_read(enum cli_row_format format, uint64_t *chance)
     cr_assert(cli_row_fields(&printer, table.fields, FIELDS));
     for (uint32_t i = 0; i < ROWS; i++) {
         make_row(&rows[i], &table, chance);
-        cr_assert(cli_row_print(&printer, &(struct cli_row){.database = slice_from_text("d"),
-                                                            .table = slice_from_text("t"),
-                                                            .tags = rows[i].tags,
-                                                            .tag_count = rows[i].tag_count,
-                                                            .cells = rows[i].cells,
-                                                            .time_ns = rows[i].time_ns}));
+        cr_assert(cli_row_series(
+            &printer, &(struct cli_row_series){slice_from_text("d"), slice_from_text("t"),
+                                               rows[i].tags, rows[i].tag_count}));
+        cr_assert(cli_row_print(&printer, rows[i].time_ns, rows[i].cells, rows[i].cell_count));
     }
     (void)fclose(printer.out);
     read_text(&site, &options, json, (struct slice){text, size}, 1 + seed_below(chance, 50));
