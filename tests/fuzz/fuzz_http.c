@@ -108,6 +108,7 @@ static void start(void)
                                      .status = status_page,
                                      .site = empty_site(),
                                      .begin_lines = take_begin,
+                                     .begin_blocks = take_begin,
                                      .begin_samples = take_begin,
                                      .ingest_input = take_text,
                                      .ingest_abandon = take_abandon};

@@ -90,7 +90,7 @@ struct http_handlers {
     const struct http_site *site; /* Static. For the data port. */
     /* Takes the rows; NULL: this is the admin port. */
     struct ingest *ingest;
-    ingest_begin_fn begin_lines, begin_samples;
+    ingest_begin_fn begin_lines, begin_blocks, begin_samples;
     void (*ingest_input)(struct ingest_request *request, const char *text, size_t size, bool last);
     void (*ingest_abandon)(struct ingest_request *request);
 };

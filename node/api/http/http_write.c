@@ -73,14 +73,16 @@ static enum err read_manner(struct http_conn *conn)
 }
 
 /* Clients say charset=utf-8 whatever they send, so that leaves the choice to the node. */
-static enum err read_encoding(const struct http_conn *conn, struct ingest_options *options)
+static enum err read_encoding(const struct http_conn *conn, struct ingest_options *options,
+                              bool *ret_is_blocks)
 {
     char value[HTTP_URL_MAX + 1];
+    bool may_be_exact = conn->write.dialect == HTTP_V3 && http_parameter(conn, "encoding", value);
 
-    /* This is an encoding because a node rejects those that it does not know. It would ignore an
+    /* These are encodings because a node rejects those that it does not know. It would ignore an
      * unknown parameter, and store the escapes. */
-    options->extended = conn->write.dialect == HTTP_V3 && http_parameter(conn, "encoding", value) &&
-                        strcmp(value, "extended") == 0;
+    *ret_is_blocks = may_be_exact && strcmp(value, "blocks") == 0;
+    options->extended = *ret_is_blocks || (may_be_exact && strcmp(value, "extended") == 0);
     if (options->extended) {
         options->encoding = ENCODING_BYTES;
         options->has_encoding = true;
@@ -106,6 +108,7 @@ static enum err begin(struct http_conn *conn)
     char database[HTTP_URL_MAX + 1];
     struct ingest_options options = {.database = database, .writer = &conn->writer};
     enum err err = http_database_read(conn, database);
+    bool is_blocks = false;
 
     /* A client without permission does not learn which policies exist. */
     if ((err == ERR_OK || err == ERR_NOT_FOUND) &&
@@ -116,7 +119,7 @@ static enum err begin(struct http_conn *conn)
     if (err == ERR_OK)
         err = read_manner(conn);
     if (err == ERR_OK)
-        err = read_encoding(conn, &options);
+        err = read_encoding(conn, &options, &is_blocks);
     if (err == ERR_OK && handlers->check_settings != NULL)
         err = handlers->check_settings(handlers->ctx);
     if (err != ERR_OK)
@@ -127,7 +130,8 @@ static enum err begin(struct http_conn *conn)
     if (err == ERR_OK)
         http_access_note_write(conn);
     options.all_or_nothing = conn->write.whole;
-    return handlers->begin_lines(handlers->ingest, &options, done_cb, conn, &conn->write.ingest);
+    return (is_blocks ? handlers->begin_blocks : handlers->begin_lines)(
+        handlers->ingest, &options, done_cb, conn, &conn->write.ingest);
 }
 
 static void answer_result(struct http_conn *conn, const struct ingest_result *result);

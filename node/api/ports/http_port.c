@@ -17,6 +17,7 @@
 #include "node/worker/names_budget.h"
 #include "node/worker/open_writers.h"
 #include "node/worker/quota_status.h"
+#include "node/write/decode/decode_blocks.h"
 #include "node/write/decode/decode_lines.h"
 #include "node/write/decode/decode_samples.h"
 
@@ -175,6 +176,7 @@ static struct http_handlers handlers_for(struct worker *worker, bool admin)
         .site = &site,
         .ingest = admin ? NULL : ingest_of(worker),
         .begin_lines = decode_lines_begin,
+        .begin_blocks = decode_blocks_begin,
         .begin_samples = decode_samples_begin,
         .ingest_input = ingest_input,
         .ingest_abandon = ingest_abandon,

@@ -258,9 +258,8 @@ static void input(struct ingest_request *request, struct slice piece, bool last)
     bytes_fini(&converted);
 }
 
-/* The text of the line is gone by now, so the error shows its table and tags. */
-static void row_rejected(struct ingest_request *request, uint32_t number,
-                         const struct cached_series *series, const struct answer *response)
+void decode_lines_row_rejected(struct ingest_request *request, uint32_t number,
+                               const struct cached_series *series, const struct answer *response)
 {
     struct slice head = {"", 0};
 
@@ -280,7 +279,7 @@ enum err decode_lines_begin(struct ingest *ingest, const struct ingest_options *
     static const struct ingest_decoder decoder = {.size = sizeof(struct lines),
                                                   .input = input,
                                                   .resume = resume,
-                                                  .row_rejected = row_rejected,
+                                                  .row_rejected = decode_lines_row_rejected,
                                                   .close = close_lines};
     enum err err = ingest_begin(ingest, &decoder, options, done, ctx, ret_request);
 

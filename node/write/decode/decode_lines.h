@@ -13,6 +13,8 @@
 
 #include "node/write/ingest/ingest.h"
 
+struct answer;
+struct cached_series;
 struct line_parser;
 
 /** An `ingest_begin_fn`. The text follows with ingest_input(). */
@@ -25,5 +27,8 @@ MUST_CHECK enum err decode_lines_begin(struct ingest *ingest, const struct inges
 /** Initialize a parser with the options and limits of a request. */
 void decode_lines_parser(const struct ingest_request *request, const struct ingest_options *options,
                          struct line_parser *parser);
+/** A decoder's `row_rejected`. The line is gone by then, so the error shows its table and tags. */
+void decode_lines_row_rejected(struct ingest_request *request, uint32_t number,
+                               const struct cached_series *series, const struct answer *response);
 
 #endif

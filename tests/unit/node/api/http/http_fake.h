@@ -146,6 +146,7 @@ static inline void start_with(struct http_options options)
                                      .ingest = &site.ingest,
                                      .site = empty_site(),
                                      .begin_lines = fake_begin,
+                                     .begin_blocks = fake_begin,
                                      .begin_samples = fake_begin,
                                      .ingest_input = fake_text,
                                      .ingest_abandon = fake_abandon};

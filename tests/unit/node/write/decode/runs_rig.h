@@ -14,6 +14,7 @@
 
 #include "client/common/protocol/binary_rows.h"
 #include "client/common/protocol/message.h"
+#include "node/write/decode/decode_blocks.h"
 #include "node/write/decode/decode_lines.h"
 #include "node/write/decode/decode_messages.h"
 #include "node/write/ingest/ingest_internal.h"
@@ -35,11 +36,12 @@ enum {
     RIG_FORGETS = 32, /* The series cache is emptied before the last round. */
 };
 
-enum rig_way { RIG_MESSAGES, RIG_BINARY, RIG_LINES };
+enum rig_way { RIG_MESSAGES, RIG_BINARY, RIG_LINES, RIG_BLOCKS };
 
 struct rig_outcome {
     uint64_t rows, responses; /* Hashes of all of them. */
     uint32_t stored, rejected;
+    enum err failure; /* Of the last request. Only one with blocks may fail. */
 };
 
 static struct {
@@ -47,7 +49,7 @@ static struct {
     struct worker worker;
     uint64_t now_ms;
     int64_t began_ns;
-    bool gives_ids;
+    bool gives_ids, may_fail;
     unsigned manner;
     uint64_t cuts;
     struct declare_request *declares[2 * INGEST_AHEAD_MAX];
@@ -240,7 +242,8 @@ static inline void rig_message_rejected(struct decode_messages *rows, uint32_t a
 
 static inline void rig_done(void *is_lines, const struct ingest_result *result)
 {
-    CHECK(result->code == ERR_OK);
+    CHECK(result->code == ERR_OK || rig.may_fail);
+    rig.outcome.failure = result->code;
     for (uint32_t i = 0; is_lines != NULL && i < result->error_count; i++)
         rig_note_error(result->errors[i].line, result->errors[i].code, result->errors[i].text);
     rig.outcome.rejected += is_lines != NULL ? (uint32_t)result->rejected : 0;
@@ -377,12 +380,12 @@ static inline void rig_send_messages(struct slice text, bool is_binary)
         free((void *)(uintptr_t)lines[--count].data);
 }
 
-static inline void rig_send_lines(struct slice text)
+static inline void rig_send_pieces(struct slice text, ingest_begin_fn begin)
 {
     struct ingest_options options = rig_options(true);
     struct ingest_request *request;
 
-    CHECK(decode_lines_begin(ingest_of(&rig.worker), &options, rig_done, &rig, &request) == ERR_OK);
+    CHECK(begin(ingest_of(&rig.worker), &options, rig_done, &rig, &request) == ERR_OK);
     do {
         size_t size = rig.gives_ids && text.size > 0 ? rig_cut((uint32_t)text.size) : text.size;
         struct slice piece = rig_copy((struct slice){text.data, size});
@@ -424,10 +427,11 @@ static inline struct rig_outcome rig_store(struct slice text, enum rig_way way, 
                                            uint64_t cuts, bool gives_ids)
 {
     rig_open(manner, cuts, gives_ids);
+    rig.may_fail = way == RIG_BLOCKS;
     for (unsigned round = 1; round <= RIG_ROUNDS; round++) {
         rig.worker.schema.forgets += round == RIG_ROUNDS && (manner & RIG_FORGETS) != 0;
-        if (way == RIG_LINES)
-            rig_send_lines(text);
+        if (way == RIG_LINES || way == RIG_BLOCKS)
+            rig_send_pieces(text, way == RIG_LINES ? decode_lines_begin : decode_blocks_begin);
         else
             rig_send_messages(text, way == RIG_BINARY);
     }
@@ -442,7 +446,7 @@ static inline struct rig_outcome rig_store(struct slice text, enum rig_way way, 
 static inline bool rig_is_same(struct rig_outcome a, struct rig_outcome b)
 {
     return a.rows == b.rows && a.responses == b.responses && a.stored == b.stored &&
-           a.rejected == b.rejected;
+           a.rejected == b.rejected && a.failure == b.failure;
 }
 
 /** Returns the way that differs from its reference, or NULL. The text has at most RIG_ROWS_MAX
