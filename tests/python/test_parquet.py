@@ -113,6 +113,25 @@ def test_values_are_exact(db, lake):
     assert "written: 0, removed: 0" in lake.export("--verify")
 
 
+def test_sparse_table_is_exported_merged_and_counted(db, lake):
+    def write(rows):
+        for (time_ns, site), fields in rows.items():
+            expected.setdefault((time_ns, site), {}).update(fields)
+        db.write_lines("\n".join(f"t,site={site} {','.join(f'{name}={value}' for name, value in fields.items())} {at}"
+                                 for (at, site), fields in rows.items()))
+
+    expected, names = {}, [f"v{at:03}" for at in range(150)]
+    write({(T + at * 10**11, "ab"[at % 2]): {names[at * 7 % 150]: at, names[at % 11]: -at} for at in range(1000)})
+    lake.export()
+    write({(T + at * 10**11, "ab"[at % 2]): {names[at % 150]: 0.5} for at in range(0, 1100, 50)})
+    lake.export()
+    assert lake.rows(", ".join(["time_ns", "site", *names])) == [
+        (*key, *map(fields.get, names)) for key, fields in sorted(expected.items())]
+    before = sorted(lake.folder.rglob("*.parquet"))
+    lake.export("--verify")  # It would replace a file whose counts differ from the site's.
+    assert sorted(lake.folder.rglob("*.parquet")) == before
+
+
 def test_nan_and_nul_are_exported_once(address, db, lake):
     write_bits(address, 1, NAN)
     db.write_lines("t,site=a\0b v=2 2\nt,site=a v=3 3")

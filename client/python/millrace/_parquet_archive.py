@@ -14,7 +14,7 @@ import pyarrow.compute as pc
 
 from . import _native
 from ._client import Client
-from ._parquet_file import Counts, Part, RawColumn, Reader, Schema, Writer, concatenate, has_markers
+from ._parquet_file import Counts, Part, RawColumn, Reader, Schema, Writer, concatenate
 from ._parquet_layout import Partition, Span, State, day_of_folder, times_in_path
 from ._parquet_merge import Merge
 from ._parquet_target import STATE, File, Target
@@ -148,7 +148,7 @@ class Archive:
         counts: dict[Partition, Counts] = collections.defaultdict(Counts)
 
         def add(part: Part) -> None:
-            for partition, hour, values, _ in part.hours(self.state.tag_of(table)):
+            for partition, hour, values, _ in part.hours(self.state.tag_of(table), counts_values=True):
                 counts[partition][hour] += values
 
         self._scan(table, add)
@@ -272,6 +272,7 @@ class Archive:
 
     def remove_nan_markers(self, table: bytes) -> None:
         """Replace the files of format 1 that have staleness markers. It does not need the site."""
+        schema = self._schema(table)
         for path, reader in self._walk(table):
-            if any(map(has_markers, reader.batches(self._schema(table)))):
-                self._write(reader.partition, reader.batches(self._schema(table)), [path])
+            if any(schema.count_hours(batch)[1] for batch in reader.batches(schema)):
+                self._write(reader.partition, reader.batches(schema), [path])

@@ -6,7 +6,6 @@ a row that has nothing else counts as one, so that every row is counted.
 """
 import collections
 import contextlib
-import functools
 import json
 from collections.abc import Iterator
 from typing import Any, NamedTuple
@@ -15,8 +14,9 @@ import pyarrow as pa
 import pyarrow.compute as pc
 import pyarrow.parquet as pq
 
-from ._parquet_layout import (BOOLEAN, FLOAT, HOUR_NS, INTEGER, STRING, TAG, TIME, UNSIGNED, Column, ExportError,
-                              Partition, Span, from_json_text, to_json_text, to_text)
+from . import _native
+from ._parquet_layout import (BOOLEAN, FLOAT, INTEGER, STRING, TAG, TIME, UNSIGNED, Column, ExportError, Partition,
+                              Span, from_json_text, to_json_text, to_text)
 
 RawColumn = tuple[bytes, int, int, bytes, bytes, bytes]
 Counts = collections.Counter[int]  # Values by the hour of the day.
@@ -28,6 +28,7 @@ _MARKER_BITS = 0x7ff0000000000002  # The NaN that is a staleness marker.
 # Spark has neither unsigned integers nor nanoseconds.
 _TYPES = {FLOAT: pa.float64(), INTEGER: pa.int64(), UNSIGNED: pa.decimal128(20, 0), BOOLEAN: pa.bool_(),
           STRING: pa.string()}
+_STORED_TYPES = {**_TYPES, UNSIGNED: pa.uint64(), BOOLEAN: pa.uint64(), STRING: pa.large_binary()}
 _TIMES = [pa.field("time", pa.timestamp("us", "UTC")), pa.field("time_ns", pa.int64())]
 
 
@@ -39,30 +40,15 @@ def _floor_divide(values: Any, divisor: int) -> Any:
     return pc.subtract(quotients, pc.less(values, pc.multiply(quotients, divisor)).cast(pa.int64()))
 
 
-def _is_marker(floats: Any) -> Any:
-    return pc.equal(floats.view(pa.int64()), _MARKER_BITS)
-
-
 def without_markers(array: Any) -> Any:
-    return pc.if_else(_is_marker(array), None, array) if array.type == pa.float64() else array
-
-
-def has_markers(batch: Any) -> bool:
-    return any(pc.any(_is_marker(array)).as_py() for array in batch.columns if array.type == pa.float64())
+    if array.type != pa.float64() or array.null_count == len(array):
+        return array
+    return pc.if_else(pc.equal(array.view(pa.int64()), _MARKER_BITS), None, array)
 
 
 def concatenate(batches: list[Any]) -> Any:
     """Return one batch. There must be at least one row."""
     return pa.Table.from_batches([batch for batch in batches if len(batch)]).combine_chunks().to_batches()[0]
-
-
-def _group_by_hour(times: Any, fields: list[Any], **keys: Any) -> list[dict[str, Any]]:
-    """Return the keys, `hour` since 1970, `values_sum`, `time_min` and `time_max` of each group."""
-    valid = (without_markers(field).is_valid().cast(pa.int32()) for field in fields if field.null_count < len(field))
-    values = pc.max_element_wise(functools.reduce(pc.add, valid, pa.repeat(pa.scalar(0, pa.int32()), len(times))), 1)
-    keys["hour"] = _floor_divide(times, HOUR_NS)
-    groups = pa.table({**keys, "values": values, "time": times}).group_by(list(keys), use_threads=False)
-    return list(groups.aggregate([("values", "sum"), ("time", "min"), ("time", "max")]).to_pylist())
 
 
 class Hour(NamedTuple):
@@ -82,7 +68,7 @@ class Part:
         self.times = next(pa.Array.from_buffers(pa.int64(), rows, [None, pa.py_buffer(values)])
                           for _, kind, _, _, values, _ in columns if kind == TIME)
         self.columns = {Column(name, kind, type_): (valid, values, text)
-                        for name, kind, type_, valid, values, text in columns if kind != TIME and 1 in valid}
+                        for name, kind, type_, valid, values, text in columns if kind != TIME}
 
     def join(self, other: "Part") -> bool:
         """Take the fields of the next part of a scan, if it has the same rows."""
@@ -94,22 +80,16 @@ class Part:
         self.columns |= other.columns
         return True
 
-    def _valid(self, column: Column) -> Any:
-        return pa.Array.from_buffers(pa.uint8(), self.rows, [None, pa.py_buffer(self.columns[column][0])])
-
     def _stored(self, column: Column) -> Any:
-        _, values, text = self.columns[column]
-        buffers = [self._valid(column).cast(pa.bool_()).buffers()[1], pa.py_buffer(values)]
-        if column.type == STRING:
-            return pa.Array.from_buffers(pa.large_binary(), self.rows, [*buffers, pa.py_buffer(text)])
-        stored_type = {FLOAT: pa.float64(), INTEGER: pa.int64()}.get(column.type, pa.uint64())
-        return pa.Array.from_buffers(stored_type, self.rows, buffers)
+        flags, *buffers = map(pa.py_buffer, self.columns[column][:3 if column.type == STRING else 2])
+        buffers.insert(0, pa.Array.from_buffers(pa.uint8(), self.rows, [None, flags]).cast(pa.bool_()).buffers()[1])
+        return pa.Array.from_buffers(_STORED_TYPES[column.type], self.rows, buffers)
 
     def array(self, column: Column) -> Any:
         """Return a column with its type in a file. It still has its staleness markers."""
         stored = self._stored(column)
         try:
-            return stored.cast(_TYPES[column.type])
+            return stored if column.type in (FLOAT, INTEGER) else stored.cast(_TYPES[column.type])
         except pa.ArrowInvalid:  # Some text is not UTF-8.
             return pa.array([None if raw is None else to_text(raw) for raw in stored.to_pylist()], pa.string())
 
@@ -119,13 +99,14 @@ class Part:
             return pa.repeat(False, self.rows)
         return pc.equal(self._stored(column), pa.scalar(value, pa.large_binary()))
 
-    def hours(self, tag: bytes) -> Iterator[Hour]:
-        keys = {"tag": self._stored(column)} if (column := Column(tag, TAG, STRING)) in self.columns else {}
-        fields = [self._stored(column) for column in self.columns if column.kind != TAG]
-        for group in _group_by_hour(self.times, fields, **keys):
-            day, hour = divmod(group["hour"], 24)
-            yield Hour(Partition(self.table, group.get("tag") or b"", day), hour, group["values_sum"],
-                       Span(group["time_min"], group["time_max"]))
+    def hours(self, tag: bytes, counts_values: bool = False) -> Iterator[Hour]:
+        """Without `counts_values`, each row counts as one value. A feed's fields have none to count."""
+        tags = [self._stored(column)] if (column := Column(tag, TAG, STRING)) in self.columns else []
+        arrays = [self.times, *tags, *(self._stored(own) for own in self.columns if counts_values and own.kind != TAG)]
+        batch = pa.record_batch(arrays, names=[""] * len(arrays))
+        groups, _ = _native.count_hours(batch.__arrow_c_array__(), 0, len(tags), 1 + len(tags))
+        for (value, hour), (values, first, last) in groups.items():
+            yield Hour(Partition(self.table, value, hour // 24), hour % 24, values, Span(first, last))
 
 
 class Schema:
@@ -137,22 +118,27 @@ class Schema:
         self.tags = [names[column] for column in self._columns if column.kind == TAG]
         self.fields = [names[column] for column in self._columns if column.kind != TAG]
 
-    def _batch(self, arrays: list[Any]) -> Any:
+    def _batch(self, times: list[Any], arrays: list[Any]) -> Any:
         """None stands for a column of nulls. Those of one type share their memory."""
-        missing = {type_ for type_, array in zip(self.arrow.types, arrays) if array is None}
-        nulls = {type_: pa.nulls(len(arrays[0]), type_) for type_ in missing}
-        return pa.record_batch([nulls[type_] if array is None else array
-                                for type_, array in zip(self.arrow.types, arrays)], schema=self.arrow)
+        missing = {column.type for column, array in zip(self._columns, arrays) if array is None}
+        nulls = {type_: pa.nulls(len(times[0]), _TYPES[type_]) for type_ in missing}
+        return pa.record_batch(times + [nulls[column.type] if array is None else array
+                                        for column, array in zip(self._columns, arrays)], schema=self.arrow)
+
+    def count_hours(self, batch: Any) -> tuple[dict[tuple[bytes, int], tuple[int, int, int]], bool]:
+        return _native.count_hours(batch.__arrow_c_array__(), 1, 0, len(_TIMES) + len(self.tags))
 
     def convert(self, part: Part) -> Any:
         """Return a batch of a part's rows. The schema must have all of its columns."""
-        return self._batch([_floor_divide(part.times, 1000).cast(_TIMES[0].type), part.times,
-                            *(part.array(column) if column in part.columns else None for column in self._columns)])
+        return self._batch([_floor_divide(part.times, 1000).cast(_TIMES[0].type), part.times],
+                           [part.array(column) if column in part.columns else None for column in self._columns])
 
     def widen(self, batch: Any) -> Any:
         """Add the columns that a batch of an older file lacks."""
+        if batch.schema.equals(self.arrow):
+            return batch
         arrays = dict(zip(batch.schema.names, batch.columns))
-        return self._batch([arrays.get(name) for name in self.arrow.names])
+        return self._batch([arrays[field.name] for field in _TIMES], list(map(arrays.get, self.tags + self.fields)))
 
 
 class Reader:
@@ -209,12 +195,12 @@ class Writer:
     def add(self, batch: Any) -> None:
         if not len(batch):
             return
-        if has_markers(batch):
+        groups, has_markers = self._schema.count_hours(batch)
+        if has_markers:
             batch = pa.record_batch(list(map(without_markers, batch.columns)), schema=batch.schema)
-        for group in _group_by_hour(batch["time_ns"], [batch[name] for name in self._schema.fields]):
-            span = Span(group["time_min"], group["time_max"])
-            self.span = span.cover(self.span or span)
-            self.counts[group["hour"] % 24] += group["values_sum"]
+        for (_, hour), (values, *ends) in groups.items():
+            self.span = Span(*ends).cover(self.span or Span(*ends))
+            self.counts[hour % 24] += values
         self._batches.append(batch)
         # Columns of nulls share their memory, until they are sorted.
         self._bytes += max(batch.get_total_buffer_size(), self._sorts * 8 * batch.num_columns * len(batch))

@@ -147,15 +147,16 @@ def digest(data: bytes) -> str:
 
 
 def _fold(name: str) -> str:
-    return unicodedata.normalize("NFD", name.upper().casefold())
+    return name.lower() if name.isascii() else unicodedata.normalize("NFD", name.upper().casefold())
 
 
-def _unused(name: str, taken: Iterable[str], suffix: Callable[[int], str]) -> str:
-    folded = set(map(_fold, taken))
+def _unused(name: str, folded: set[str], suffix: Callable[[int], str]) -> str:
+    """Return a name whose folded form is not in the set, and add that form."""
     candidate, attempt = name, 0
     while _fold(candidate) in folded:
         attempt += 1
         candidate = name + suffix(attempt)
+    folded.add(_fold(candidate))
     return candidate
 
 
@@ -197,14 +198,16 @@ class State:
         if table not in self.tables:
             text = to_text(table)
             folder = escape(text, first=text.startswith("_"))  # Readers skip folders that start with an underscore.
-            taken = (other.folder for other in self.tables.values())
+            taken = {_fold(other.folder) for other in self.tables.values()}
             self.tables[table] = Table(_unused(folder, taken, lambda attempt: f"~{attempt + 1}"))
         names = self.tables[table].columns
         reserved = [*_OWN_COLUMNS, self.key] if self.tag else _OWN_COLUMNS
         # As in InfluxQL, a name refers to the field rather than the tag.
-        for column in sorted(set(columns) - names.keys(), key=lambda column: (-column.kind, column)):
+        new = sorted((column for column in set(columns) if column not in names), key=lambda own: (-own.kind, own))
+        taken = set(map(_fold, [*reserved, *names.values()])) if new else set()
+        for column in new:
             kind = "_tag" if column.kind == TAG else "_field"
-            names[column] = _unused(to_text(column.name), [*reserved, *names.values()],
+            names[column] = _unused(to_text(column.name), taken,
                                     lambda attempt: kind if attempt == 1 else f"{kind}{attempt}")
 
     def tag_of(self, table: bytes) -> bytes:

@@ -80,6 +80,8 @@ def _compare(schema: Schema, site: Any, files: dict[str, Iterable[tuple[Any, Any
 
     columns, is_same = dict(zip(site.schema.names, site.columns)), pa.repeat(True, len(site))
     for name in schema.fields:
+        if columns[name].null_count == len(site) == old[name].null_count:
+            continue
         columns[name] = without_markers(pc.coalesce(site[name], old[name]))
         is_same = pc.and_(is_same, _is_same(columns[name], old[name]))
     differs = pc.invert(is_same)

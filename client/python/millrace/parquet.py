@@ -90,7 +90,7 @@ def _require_pyarrow() -> None:
     remedy = f"run `pip install 'pyarrow>={_PYARROW}'`, on Debian in a virtual environment with --system-site-packages"
     try:
         import pyarrow
-        import pyarrow.acero
+        import pyarrow.compute
         import pyarrow.parquet
     except ImportError as error:
         raise ExportError(f"this command needs pyarrow ({error}): {remedy}") from None

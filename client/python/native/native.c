@@ -325,6 +325,7 @@ static PyMethodDef methods[] = {
     {"commit", native_parts_commit, METH_O, NULL},
     {"positions", native_parts_positions, METH_O, NULL},
     {"drop_position", native_parts_drop_position, METH_VARARGS, NULL},
+    {"count_hours", native_hours_count, METH_VARARGS, NULL},
     {NULL, NULL, 0, NULL},
 };
 

@@ -5,8 +5,9 @@
  *    native_write.c    Arrow streams and buffers into the site
  *    native_result.c   queries, their batches, and streams for other libraries
  *    native_parts.c    change feeds and scans, for the export to Parquet
+ *    native_hours.c    the counts of values that this export keeps
  *
- * The module uses only the stable ABI of Python 3.11 and the public headers of libmillrace. Its
+ * The module uses only the stable ABI of Python 3.11 and links libmillrace statically. Its
  * objects are capsules, which the classes of the package wrap; _native.pyi has the signatures.
  *
  * Thread   A function is called with the GIL, and releases it between native_begin() and
@@ -72,5 +73,7 @@ PyObject *native_parts_catch_up(PyObject *module, PyObject *args);
 PyObject *native_parts_commit(PyObject *module, PyObject *capsule);
 PyObject *native_parts_positions(PyObject *module, PyObject *capsule);
 PyObject *native_parts_drop_position(PyObject *module, PyObject *args);
+
+PyObject *native_hours_count(PyObject *module, PyObject *args);
 
 #endif

@@ -1,68 +1,67 @@
 /*
  * native_parts.c - change feeds and scans, whose rows arrive in parts.
  *
- * A part is passed to a Python function as (table, rows, columns). A column is (name, kind, type,
- * valid, values, text), with copies of its data: a byte for each row that says whether it has a
- * value, and 8 bytes for each value. Strings have rows + 1 offsets into `text` instead. Names and
- * strings are bytes, because they need not be UTF-8. An exception of the function ends the call.
+ * A part is passed to a Python function as (table, rows, columns), without the columns that have no
+ * value. A column is (name, kind, type, valid, values, text), with copies of its data: a byte for
+ * each row that says whether it has a value, and 8 bytes for each value. Strings have rows + 1
+ * offsets into `text` instead. The fields of a feed come without data. Names and strings are bytes,
+ * because they need not be UTF-8. An exception of the function ends the call.
  */
 #include "client/python/native/native.h"
 
 #include <string.h>
 
 #include "client/lib/query.h"
+#include "client/lib/result.h"
 #include "client/millrace_changes.h"
 
 #define FEED "millrace.feed"
 
 /* ---- Parts --------------------------------------------------------------------------------- */
 
-static PyObject *copy_text(const struct millrace_result *part, size_t column, size_t size)
+/* `ret_data` gets the bytes, which the caller fills. */
+static PyObject *new_bytes(size_t size, char **ret_data)
 {
-    PyObject *text = PyBytes_FromStringAndSize(NULL, (Py_ssize_t)size);
-    char *next = text == NULL ? NULL : PyBytes_AsString(text);
-    struct millrace_value value;
+    PyObject *bytes = PyBytes_FromStringAndSize(NULL, (Py_ssize_t)size);
 
-    for (size_t row = 0; next != NULL && size > 0 && row < millrace_result_rows(part); row++) {
-        if (millrace_result_get(part, row, column, &value) && value.as.s.size > 0) {
-            memcpy(next, value.as.s.data, value.as.s.size);
-            next += value.as.s.size;
-        }
-    }
-    return text;
+    *ret_data = bytes == NULL ? NULL : PyBytes_AsString(bytes);
+    return bytes;
 }
 
-static PyObject *copy_column(const struct millrace_result *part, size_t column)
+static PyObject *copy_strings(const struct column *column, size_t rows, PyObject **ret_text)
 {
-    size_t rows = millrace_result_rows(part), text_size = 0;
-    enum millrace_kind kind = millrace_result_kind(part, column);
-    enum millrace_type type = millrace_result_type(part, column);
-    uint64_t *values = calloc(rows + 1, sizeof *values);
-    char *valid = calloc(rows + 1, 1);
-    PyObject *copy;
+    char *ends, *text;
+    PyObject *offsets = new_bytes((rows + 1) * sizeof(uint64_t), &ends);
+    uint64_t size = 0;
 
-    for (size_t row = 0; values != NULL && valid != NULL && row < rows; row++) {
-        struct millrace_value value;
-
-        valid[row] = (char)millrace_result_get(part, row, column, &value);
-        if (type == MILLRACE_STRING_TYPE) {
-            text_size += valid[row] ? value.as.s.size : 0;
-            values[row + 1] = text_size;
-        } else if (valid[row] && type == MILLRACE_BOOL_TYPE) {
-            values[row] = value.as.b != 0;
-        } else if (valid[row]) {
-            memcpy(&values[row], &value.as, sizeof *values);
-        }
+    for (size_t row = 0; offsets != NULL && row <= rows; row++) {
+        memcpy(ends + row * sizeof size, &size, sizeof size);
+        size += row < rows && column->present[row] ? column_string_size(column->values[row]) : 0;
     }
-    copy = values == NULL || valid == NULL
-               ? PyErr_NoMemory()
-               : Py_BuildValue("yiiy#y#N", millrace_result_name(part, column), (int)kind, (int)type,
-                               valid, (Py_ssize_t)rows, (const char *)values,
-                               (Py_ssize_t)((rows + 1) * sizeof *values),
-                               copy_text(part, column, text_size));
-    free(values);
-    free(valid);
-    return copy;
+    *ret_text = new_bytes((size_t)size, &text);
+    for (size_t row = 0; *ret_text != NULL && offsets != NULL && row < rows; row++) {
+        struct slice string =
+            column->present[row] ? columns_text(column, row) : (struct slice){"", 0};
+
+        memcpy(text, string.data, string.size);
+        text += string.size;
+    }
+    return offsets;
+}
+
+static PyObject *copy_column(const struct column *column, size_t rows)
+{
+    PyObject *values, *text;
+
+    if (column->type == FIELD_STRING) {
+        values = copy_strings(column, rows, &text);
+    } else {
+        values = PyBytes_FromStringAndSize((const char *)column->values,
+                                           (Py_ssize_t)(rows * sizeof *column->values));
+        text = PyBytes_FromString("");
+    }
+    return Py_BuildValue("yiiy#NN", column->name, (int)column->kind, (int)column->type,
+                         (const char *)column->present, (Py_ssize_t)rows, values, text);
 }
 
 /* Append `item`, whose reference is taken. If that fails or `item` is NULL, clear the list. */
@@ -73,18 +72,25 @@ static void append(PyObject **list, PyObject *item)
     Py_XDECREF(item);
 }
 
-/* The library calls this without the GIL. */
-static int deliver(void *function, const char *table, const struct millrace_result *part)
+/* The library calls this without the GIL. It does not sort the rows of a part, so they are in the
+ * order of its columns. */
+static int deliver(void *function, const char *table, const struct millrace_result *part,
+                   bool has_fields)
 {
     PyGILState_STATE state = PyGILState_Ensure();
     PyObject *columns = PyErr_Occurred() == NULL ? PyList_New(0) : NULL, *returned = NULL;
+    size_t rows = millrace_result_rows(part);
     bool failed;
 
-    for (size_t i = 0; columns != NULL && i < millrace_result_columns(part); i++)
-        append(&columns, copy_column(part, i));
+    for (size_t i = 0; columns != NULL && rows > 0 && i < millrace_result_columns(part); i++) {
+        const struct column *column = &part->columns.columns[part->order[i]];
+
+        if (memchr(column->present, 1, rows) != NULL)
+            append(&columns,
+                   copy_column(column, has_fields || column->kind != COLUMN_FIELD ? rows : 0));
+    }
     if (columns != NULL)
-        returned = PyObject_CallFunction(function, "ynO", table,
-                                         (Py_ssize_t)millrace_result_rows(part), columns);
+        returned = PyObject_CallFunction(function, "ynO", table, (Py_ssize_t)rows, columns);
     failed = returned == NULL;
     Py_XDECREF(returned);
     Py_XDECREF(columns);
@@ -103,7 +109,7 @@ static int deliver_scanned(void *ctx, const struct millrace_result *part)
 {
     const struct scan *scan = ctx;
 
-    return deliver(scan->function, scan->table, part);
+    return deliver(scan->function, scan->table, part, true);
 }
 
 static PyObject *finish(struct native_client *client, PyThreadState *state, enum millrace_code code)
@@ -233,6 +239,11 @@ PyObject *native_parts_feed_state(PyObject *module, PyObject *capsule)
                          millrace_changes_state(feed)->interruptions);
 }
 
+static int deliver_changed(void *function, const char *table, const struct millrace_result *part)
+{
+    return deliver(function, table, part, false);
+}
+
 PyObject *native_parts_catch_up(PyObject *module, PyObject *args)
 {
     struct native_client *client;
@@ -247,7 +258,7 @@ PyObject *native_parts_catch_up(PyObject *module, PyObject *args)
         return NULL;
     state = native_begin(client);
     do
-        code = millrace_changes(feed, deliver, function);
+        code = millrace_changes(feed, deliver_changed, function);
     while (code == MILLRACE_OK);
     return finish(client, state, code == MILLRACE_END ? MILLRACE_OK : code);
 }
