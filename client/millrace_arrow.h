@@ -191,7 +191,8 @@ struct millrace_layout {
  * Fields are floats, booleans, strings, binary, integers or decimals, or dictionaries of those.
  * uint64 is stored as unsigned, all other integers as signed. A decimal is an integer if its scale
  * is 0, and a float otherwise. Null and NaN are missing values, a null or empty tag is left out,
- * and a row without any value is skipped.
+ * and a row without any value is skipped. There may be 8192 fields, which are written 1024 at a
+ * time.
  *
  * ret_rows  the number of rows that were accepted; always set, and may be NULL
  * Errors    those of millrace_write(), with the row's number; earlier rows were accepted.

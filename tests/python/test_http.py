@@ -28,6 +28,7 @@ class Proxy(http.server.ThreadingHTTPServer):
     def __init__(self, port):
         super().__init__(("127.0.0.1", 0), Relay)
         self.port, self.faults, self.requests, self.hides_accept = port, [], [], False
+        self.refuses_blocks = False
         self.url = f"http://127.0.0.1:{self.server_port}"
         threading.Thread(target=self.serve_forever, args=(0.005,), daemon=True).start()
 
@@ -37,7 +38,8 @@ class Relay(http.server.BaseHTTPRequestHandler):
         body, proxy = self.rfile.read(int(self.headers["Content-Length"])), self.server
         proxy.requests.append(body)
         node = http.client.HTTPConnection("127.0.0.1", proxy.port)
-        node.request("POST", self.path, body, {} if proxy.hides_accept else {"Accept": self.headers["Accept"] or ""})
+        path = self.path.replace("encoding=blocks", "encoding=unknown") if proxy.refuses_blocks else self.path
+        node.request("POST", path, body, {} if proxy.hides_accept else {"Accept": self.headers["Accept"] or ""})
         said = node.getresponse()
         response = said.status, {name: said.headers[name] for name in NODE if name in said.headers}, said.read()
         node.close()
@@ -222,6 +224,20 @@ def test_no_row_is_lost_when_the_node_in_use_is_killed(tmp_path):
             assert list(db.query("SELECT count(v), sum(v) FROM t")) == [(0, len(n) + 1, n.sum())]
 
 
+def test_a_frame_is_sent_as_blocks_until_a_node_of_0_14_rejects_them(db, far, proxy):
+    def write(first):
+        proxy.requests = []
+        assert far.write_columns("t", first + n, {"v": n / 2, "s": ["x"] * len(n)}, {"k": n % 3}) == len(n)
+        return [body.startswith(b"t,k=") for body in proxy.requests]
+
+    n = np.arange(200)
+    assert write(0) == [True, False]  # The first row learns the types.
+    proxy.refuses_blocks = True
+    assert write(200) == [False, True] and write(400) == [True]
+    assert far.counts == (600, 600, 0)
+    assert list(db.query("SELECT k, s, v FROM t")) == [(at, str(at % 200 % 3), "x", at % 200 / 2) for at in range(600)]
+
+
 def test_a_node_before_0_14_is_skipped_or_refused(site, far, proxy):
     def outdated(status, headers, body):
         return status, headers | {"X-Influxdb-Version": "1.8-millrace0.9.0"}, body
@@ -280,7 +296,7 @@ PORTABLE = """array codecs collections contextlib ctypes dataclasses datetime de
 PORTABLE_NAMES = {"os": "PathLike _exit environ fsdecode fsencode getpid path urandom",
                   "time": "get_clock_info monotonic sleep time_ns", "clock": "time_ns",
                   "socket": "IPPROTO_TCP TCP_NODELAY create_connection gaierror",
-                  "sys": "_getframe maxsize modules stderr", "threading": "Condition Lock RLock Thread "
+                  "sys": "_getframe byteorder maxsize modules stderr", "threading": "Condition Lock RLock Thread "
                   "current_thread", "ctypes": "CFUNCTYPE POINTER PYFUNCTYPE Structure byref c_char_p c_int c_int64 "
                   "c_void_p py_object pythonapi string_at"}
 

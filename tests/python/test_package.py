@@ -44,6 +44,42 @@ def write_many(db, count):
 # ---- Values ----------------------------------------------------------------------------------------------------------
 
 
+@pytest.mark.parametrize("series", [3, 700])
+def test_long_columns_of_every_type_come_back_exactly(db, series):
+    """Over HTTP these travel as blocks, with few or many entries."""
+    random, count = np.random.default_rng(series), 3000
+    floats = random.choice([0.1, -0.0, math.inf, -math.inf, 1e308, math.nan], count)
+    floats.view("u8")[7] = 0x7ff0000000000002  # This NaN would be stored as a staleness marker.
+    fields = {"b": random.random(count) < 0.5, "f": floats, "f4": random.random(count).astype("f4"),
+              "i": random.integers(-2**63, 2**63, count), "i1": random.integers(-128, 128, count, "i1"),
+              "u": random.integers(0, 2**64, count, "u8"), "ü \\," * 40: random.random(count)}
+    fields = {name: np.ma.masked_array(values, random.random(count) < 0.6) for name, values in fields.items()}
+    texts = [[None, "", 'a"\\\n', f"größe {at}"][at % 4] for at in random.integers(0, 4000, count)]
+    tags = [[None, "a b=\n\\", f"ü{at}"][min(at, 2)] for at in random.integers(0, series, count)]
+    columns = [[None if value != value else value for value in values.tolist()] for values in fields.values()]
+    expected = [(T + at, tag, *row) for at, (tag, *row) in enumerate(zip(tags, texts, *columns))
+                if any(value is not None for value in row)]
+    assert db.write_columns("#t", T + np.arange(count), {"s": texts, **fields}, {"k": tags}) == len(expected) < count
+    assert db.counts == (len(expected), len(expected), 0)
+    names = {f"n{at}": millrace.Identifier(name) for at, name in enumerate(fields)}
+    for plain_tags in False, True:
+        result = db.query(f'SELECT k, s, ${", $".join(names)} FROM "#t"', names, plain_tags=plain_tags)
+        assert repr(list(result)) == repr(expected)
+    frame = result.to_pandas()
+    assert frame["s"].equals(pd.Series(np.array([row[2] for row in expected], object)))
+
+
+def test_a_frame_may_have_more_fields_than_a_row(db):
+    values = np.arange(5 * 1100.0).reshape(5, 1100)
+    values[1, :1000], values[2] = math.nan, math.nan
+    frame = pd.DataFrame(values, pd.to_datetime(T + np.arange(5)), [f"v{at:04}" for at in range(1100)])
+    assert db.write_frame("t", frame) == 4 and db.counts == (7, 7, 0)
+    found = db.query("SELECT * FROM t").to_pandas().drop(columns="time")
+    assert np.array_equal(found.to_numpy(), np.delete(values, 2, 0), equal_nan=True)
+    with pytest.raises(millrace.LimitError, match="8192 fields"):
+        db.write_columns("t", [T], {f"v{at}": [1] for at in range(9000)})
+
+
 def test_rows_come_back_exactly(db):
     db.write("t", {"f": 0.1, "i": -2**63, "u": millrace.Unsigned(2**64 - 1), "b": True, "s": "größe\0\n"},
              {"host": "a", "id": 7, "none": None}, T)

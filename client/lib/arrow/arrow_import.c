@@ -37,7 +37,7 @@ struct import {
     struct arrow_repeats repeats;
 
     /* For each string field, the values sampled so far, and those of them that look numeric. */
-    uint8_t texts[FIELD_COUNT_MAX], numbers[FIELD_COUNT_MAX];
+    uint8_t texts[ARROW_WRITE_FIELDS_MAX], numbers[ARROW_WRITE_FIELDS_MAX];
 };
 
 static enum err warn(const struct import *import, const char *format, ...) PRINTF_LIKE(2, 3);

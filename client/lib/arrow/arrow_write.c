@@ -14,6 +14,7 @@
 #include <stdlib.h>
 
 #include "client/lib/client.h"
+#include "storage/base/integers.h"
 #include "storage/text/quote.h"
 
 enum { KNOWN_MAX = 1 << 20, CHECK_ROWS = 1024, NUMBER_SIZE = 24 };
@@ -67,8 +68,9 @@ static enum err assign_role(struct arrow_write *writing, const struct millrace_l
             return err_set(ERR_LIMIT, "the columns exceed the limit of %d tags", TAG_COUNT_MAX);
         writing->tags[writing->tag_count++] = input;
     } else {
-        if (writing->field_count == FIELD_COUNT_MAX)
-            return err_set(ERR_LIMIT, "the columns exceed the limit of %d fields", FIELD_COUNT_MAX);
+        if (writing->field_count == ARROW_WRITE_FIELDS_MAX)
+            return err_set(ERR_LIMIT, "the columns exceed the limit of %d fields",
+                           ARROW_WRITE_FIELDS_MAX);
         writing->fields[writing->field_count++] = input;
     }
     return ERR_OK;
@@ -82,8 +84,9 @@ enum err arrow_write_schema(struct arrow_write *writing, const struct millrace_l
 
     if (strcmp(schema->format, "+s") != 0)
         return err_set(ERR_INVALID, "expected record batches, not a single column");
-    if (schema->n_children > 1 + TAG_COUNT_MAX + FIELD_COUNT_MAX)
-        return err_set(ERR_LIMIT, "the columns exceed the limit of %d fields", FIELD_COUNT_MAX);
+    if (schema->n_children > 1 + TAG_COUNT_MAX + ARROW_WRITE_FIELDS_MAX)
+        return err_set(ERR_LIMIT, "the columns exceed the limit of %d fields",
+                       ARROW_WRITE_FIELDS_MAX);
     writing->count = (size_t)schema->n_children;
     writing->inputs = calloc(writing->count + 1, sizeof *writing->inputs);
     if (writing->inputs == NULL)
@@ -255,10 +258,12 @@ static enum err read_row(struct arrow_write *writing, int64_t row, bool reads_va
 
 enum err arrow_write_row(struct arrow_write *writing, void *ctx)
 {
-    enum millrace_code code = millrace_write(writing->m, writing->series, writing->time_ns,
-                                             writing->values, writing->value_count);
+    enum millrace_code code = MILLRACE_OK;
 
     (void)ctx;
+    for (size_t at = 0; at < writing->value_count && code == MILLRACE_OK; at += FIELD_COUNT_MAX)
+        code = millrace_write(writing->m, writing->series, writing->time_ns, writing->values + at,
+                              (size_t)min_u64(writing->value_count - at, FIELD_COUNT_MAX));
     writing->taken += code == MILLRACE_OK;
     return (enum err)code;
 }

@@ -13,6 +13,8 @@
 
 #include "client/lib/arrow/arrow_input.h"
 
+enum { ARROW_WRITE_FIELDS_MAX = 8192 };
+
 struct arrow_write {
     struct millrace *m;
     const char *table;
@@ -20,7 +22,7 @@ struct arrow_write {
     int64_t unit_ns;
     struct arrow_input *inputs; /* Owned: one for each column. */
     size_t count;
-    const struct arrow_input *time, *tags[TAG_COUNT_MAX], *fields[FIELD_COUNT_MAX];
+    const struct arrow_input *time, *tags[TAG_COUNT_MAX], *fields[ARROW_WRITE_FIELDS_MAX];
     size_t tag_count, field_count;
     /* Owned: maps the dictionary indexes of a row's tags to its series plus 1; NULL if unused. */
     uint32_t *known;
@@ -31,8 +33,8 @@ struct arrow_write {
     uint32_t series;
     int64_t time_ns;
     size_t value_count;
-    struct millrace_value values[FIELD_COUNT_MAX];
-    uint16_t places[FIELD_COUNT_MAX]; /* The index of each value in `fields`. */
+    struct millrace_value values[ARROW_WRITE_FIELDS_MAX];
+    uint16_t places[ARROW_WRITE_FIELDS_MAX]; /* The index of each value in `fields`. */
 };
 
 typedef enum err (*arrow_write_visitor)(struct arrow_write *writing, void *ctx);
@@ -57,7 +59,7 @@ MUST_CHECK enum err arrow_write_bind(struct arrow_write *writing, const struct A
  * Errors have the row's number: ERR_INVALID, ERR_CANCELED, and those of the visitor. */
 MUST_CHECK enum err arrow_write_visit(struct arrow_write *writing, const struct ArrowArray *batch,
                                       bool reads_values, arrow_write_visitor visitor, void *ctx);
-/** The visitor that passes the row to millrace_write(). */
+/** The visitor that passes the row to millrace_write(), in pieces if it has too many values. */
 MUST_CHECK enum err arrow_write_row(struct arrow_write *writing, void *ctx);
 
 /** Return ERR_IO for a call of the stream that failed with the errno `number`. */

@@ -13,7 +13,7 @@ from ._errors import InvalidError
 _FORMATS = {"i1": "c", "u1": "C", "i2": "s", "u2": "S", "i4": "i", "u4": "I", "i8": "l", "u8": "L", "f4": "f",
             "f8": "g"}
 _TIME_FORMATS = {"s": "tss:", "ms": "tsm:", "us": "tsu:", "ns": "tsn:"}
-_DIGITS = bytes.maketrans(b"\0\1", b"01")
+_DIGITS = b"0" + b"1" * 255
 
 
 class Column(NamedTuple):
@@ -26,7 +26,7 @@ class Column(NamedTuple):
     dictionary: Any = None
 
 
-def bitmap(flags: Sequence[bool]) -> bytes:
+def bitmap(flags: Sequence[int]) -> bytes:
     return int(b"0" + bytes(flags).translate(_DIGITS)[::-1], 2).to_bytes(len(flags) // 8 + 1, "little")
 
 

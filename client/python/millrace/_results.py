@@ -53,6 +53,23 @@ class _Chunk(NamedTuple):
         return [value if valid else None for value, valid in zip(values, self.bits(self.valid))]
 
 
+def _to_strings(chunks: list[_Chunk]) -> Any:
+    """Where pandas would keep the strings in Arrow's layout, they never become objects."""
+    import numpy
+    import pandas
+
+    dtype = pandas.Series(["text"]).dtype
+    if getattr(dtype, "storage", None) == "pyarrow":
+        import pyarrow as pa
+
+        copies = [pa.Array.from_buffers(pa.string(), rows, [None if part is None else pa.py_buffer(bytes(part))
+                                                            for part in (valid, offsets, text)])
+                  for rows, valid, _, offsets, text in chunks]
+        if any(copy.null_count < len(copy) for copy in copies):  # Otherwise, pandas infers no type.
+            return dtype.__from_arrow__(pa.chunked_array(copies))
+    return numpy.array([value for chunk in chunks for value in chunk.to_list("u")], object)
+
+
 def _to_series(kind: str, chunks: list[_Chunk]) -> Any:
     import numpy
     import pandas
@@ -66,7 +83,7 @@ def _to_series(kind: str, chunks: list[_Chunk]) -> Any:
         return numpy.unpackbits(numpy.frombuffer(bitmap, "u1"), count=rows, bitorder="little").view(bool)
 
     if kind == "u":
-        return numpy.array([value for chunk in chunks for value in chunk.to_list(kind)], object)
+        return _to_strings(chunks)
     missing = None
     if any(chunk.valid is not None for chunk in chunks):
         missing = ~join([flags(chunk.valid, chunk.rows) for chunk in chunks], bool)

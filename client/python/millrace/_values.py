@@ -22,6 +22,7 @@ Precision = Literal["s", "ms", "us", "ns"]
 INT64_MAX = 2**63 - 1
 _UNITS_NS = {"s": 10**9, "ms": 10**6, "us": 10**3, "ns": 1}
 _YEAR_1990_S, _YEAR_2100_S = 631152000, 4102444800
+BARE_END_NS = _YEAR_2100_S * 10**6  # From here on, a number is taken for nanoseconds.
 _EPOCH = datetime.datetime(1970, 1, 1, tzinfo=datetime.timezone.utc)
 _MICROSECOND = datetime.timedelta(microseconds=1)
 
@@ -57,7 +58,7 @@ def clock_is_in_1970() -> bool:
 
 def likely_unit(number: int) -> str | None:
     """The unit, other than nanoseconds, that a number plainly has."""
-    if _YEAR_1990_S <= number < _YEAR_2100_S * 10**6 and not clock_is_in_1970():
+    if _YEAR_1990_S <= number < BARE_END_NS and not clock_is_in_1970():
         for name, unit in _UNITS_NS.items():
             if _YEAR_1990_S <= number * unit // 10**9 < _YEAR_2100_S:
                 return name

@@ -6,12 +6,13 @@
     sender     the queue of rows, and its thread   promql    a response of PromQL
     writer     the types of fields                 result    the schema and the batches of a result
     arrow      the values of columns               query     queries and streams
-    frames     the guards of a frame
+    frames     the guards of a frame               blocks    rows as columns of bytes
 
 Nothing here may need POSIX. The package serializes the calls on one client.
 """
 import contextlib
 import importlib.metadata
+import sys
 from collections.abc import Iterator
 from typing import Any
 
@@ -54,6 +55,8 @@ def reserve_time() -> int:
 
 
 def connect(address: str, database: str | None, /) -> Client:
+    if sys.byteorder != "little":
+        raise InvalidError("this package copies numbers as bytes, and so requires a little-endian machine")
     nodes = Nodes(settings.read(address, database))
     nodes.log_in()
     return Client(nodes)

@@ -1,10 +1,12 @@
-"""Columns in Arrow's layout as lists of values, and results as Arrow streams.
+"""Columns in Arrow's layout as lists of values or as bytes, and results as Arrow streams.
 
 The stream of another library is read through ctypes, which only calls that library. Offering a stream would need
 callbacks on foreign threads (docs/adr/python.md), so pyarrow does that.
 """
+import array as arrays
 import ctypes
 import itertools
+import operator
 import re
 import struct
 from collections.abc import Callable, Generator, Iterator
@@ -12,9 +14,10 @@ from typing import Any, NamedTuple
 
 from .._columns import Column
 from .._errors import InvalidError, make, warn_query
+from .blocks import LETTERS, Values
 from .lines import BOOLEAN, FLOAT, INTEGER, STRING, UNSIGNED
 from .query import Live
-from .result import Stored
+from .result import Stored, both
 
 _LETTERS = dict(zip("cCsSiIlLfg", "bBhHiIqQfd"))
 _KINDS = {**dict.fromkeys("cCsSiIl", INTEGER), "L": UNSIGNED, "f": FLOAT, "g": FLOAT, "b": BOOLEAN, "n": None,
@@ -22,6 +25,10 @@ _KINDS = {**dict.fromkeys("cCsSiIl", INTEGER), "L": UNSIGNED, "f": FLOAT, "g": F
 _TIMES = {"tss": 10**9, "tsm": 10**6, "tsu": 10**3, "tsn": 1, "tdD": 86400 * 10**9, "tdm": 10**6}
 _DECIMAL = re.compile(r"d:\d+,(-?\d\d?)(?:,(32|64|128|256))?")
 _VIEW_SIZE, _VIEW_INLINE_MAX = 16, 12
+_FLAGS = bytes.maketrans(b"01", b"\0\1")
+# For the last two bytes of a float: whether they rule out a NaN, and whether they leave doubt that it is one.
+_IS_ORDINARY = bytes(byte & 0x7f != 0x7f for byte in range(256))
+_IS_DOUBTFUL = bytes(byte < 0xf8 for byte in range(256))
 
 
 class Field(NamedTuple):
@@ -140,6 +147,44 @@ def reader(field: Field, batch: Batch, at: int) -> Callable[[int, int], list[Any
         return found
 
     return values
+
+
+def _is_number(floats: bytes) -> bytes:
+    """0 for each NaN, and otherwise 1."""
+    ordinary = floats[7::8].translate(_IS_ORDINARY)
+    if 0 not in ordinary or not int.from_bytes(floats[6::8].translate(_IS_DOUBTFUL)) & ~int.from_bytes(ordinary):
+        return ordinary
+    numbers = memoryview(floats).cast("d")
+    return bytes(map(operator.eq, numbers, numbers))
+
+
+def packer(field: Field, batch: Batch, at: int) -> Callable[[int, int], Values]:
+    """As reader(), for a field that has a kind. Plain numbers are copied as bytes."""
+    array, whole, kind, read = batch.columns[at], batch.whole, str(field.kind), reader(field, batch, at)
+
+    def any_values(start: int, count: int) -> Values:
+        found = read(start, count)
+        return Values(field.name, kind, bytes([value is not None for value in found]),
+                      [value or b"" for value in found] if kind == STRING else
+                      arrays.array(LETTERS[kind], [0 if value is None else value for value in found]).tobytes())
+
+    def numbers(start: int, count: int) -> Values:
+        first = array.offset + start + (whole.offset if whole else 0)
+        data: Any
+        if field.format == "b":
+            data = bytearray(8 * count)
+            data[::8] = _bits(array, 1, first, count).encode().translate(_FLAGS)
+        elif (letter := _LETTERS[field.format]) != LETTERS[kind]:
+            data = arrays.array(LETTERS[kind], _numbers(array, letter, first, count)).tobytes()
+        else:
+            data = array.read(1, 8 * first, 8 * count)
+        present = _is_number(data) if kind == FLOAT else b"\1" * count
+        if array.has_nulls:
+            present = both(present, _bits(array, 0, first, count).encode().translate(_FLAGS))
+        return Values(field.name, kind, present, data)
+
+    is_plain = field.format in ("b", *_LETTERS) and not field.index_format and not (whole and whole.has_nulls)
+    return numbers if is_plain else any_values
 
 
 # ---- Sources ---------------------------------------------------------------------------------------------------------

@@ -5,31 +5,35 @@
 Batches are checked before any of their rows is written: all at once if they are in memory, and otherwise one at a time.
 If the timestamps of each series ascend or descend, no row can repeat another, and that check is skipped.
 
-Memory: one slice of values, and the series. For rows out of order, a key for each row of a frame in memory, and the
-recent values of a stream.
+Memory: one slice of values, the series, and the time and series of each row of the batches that are being checked. For
+rows out of order, a key for each row of a frame in memory, and the recent values of a stream.
 """
+import array
 import fractions
+import functools
 import itertools
 import math
 import re
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from typing import Any, NamedTuple
 
 from .._errors import Error, InvalidError, make
-from .._values import likely_unit
-from . import arrow, lines
+from .._values import BARE_END_NS, likely_unit
+from . import arrow, blocks, items, lines
 from .arrow import Batch, Field
+from .blocks import Block, Values
 from .lines import FLOAT, INTEGER, NUMBERS, STRING, UNSIGNED
 from .nodes import Nodes
 from .query import first_columns, quote
-from .sender import EXTENDED, PLAIN
+from .sender import BATCH_BYTES
 from .writer import Writer
 
 _SLICE_VALUES = 1 << 15
+_FIELDS_MAX = 8192  # Rows are divided if they have more values than a line.
 _REMEMBERED_VALUES, _REMEMBERED_ROWS = 1 << 21, 1 << 18  # Of a stream.
 _TEXTS_SAMPLED, _HINTS_MAX = 16, 3
 _NUMERIC = re.compile(rb"[-+]?[., ]*\d[\d., ]*")
-_Key = tuple[lines.Text, int]
+_Key = tuple[bytes, int]
 
 
 class Target(NamedTuple):
@@ -43,10 +47,14 @@ class Target(NamedTuple):
 
 class _Slice(NamedTuple):
     row: int  # The number of its first row.
-    stamps: list[Any]  # As they are in the frame.
-    times: list[Any]  # In nanoseconds; None if one is missing or out of range.
-    heads: list[lines.Text]
-    fields: Callable[[], list[list[Any]]]
+    times: Sequence[Any]  # In nanoseconds. It is an array, unless one is None because it is missing or out of range.
+    heads: list[bytes]
+    series: "array.array[int]"  # The index of each row's head.
+    stamps: Callable[[], list[Any]]  # The times as they are in the frame.
+    fields: Callable[[], list[Values]]
+
+    def keys(self) -> Iterator[_Key]:
+        return zip(map(self.heads.__getitem__, self.series), self.times)
 
 
 def _bad_column(name: str, why: str) -> InvalidError:
@@ -73,10 +81,10 @@ def _tag_text(name: str, value: Any) -> str:
         raise _bad_column(name, "has text that is not UTF-8, which a tag cannot contain") from None
 
 
-class _Spans(dict[lines.Text, list[int]]):
+class _Spans(dict[bytes, list[int]]):
     """The first and the last timestamp of each series."""
 
-    def extend(self, head: lines.Text, time: int) -> bool:
+    def extend(self, head: bytes, time: int) -> bool:
         """Returns whether the time was within the span already."""
         if (span := self.get(head)) is None:
             self[head] = [time, time]
@@ -88,6 +96,20 @@ class _Spans(dict[lines.Text, list[int]]):
             return True
         return False
 
+    def extend_all(self, part: _Slice) -> bool:
+        """As extend() for each row, up to the first one that is within its span."""
+        spans: list[Any] = list(map(self.get, part.heads))
+        for series, time in zip(part.series, part.times):
+            if time is None:
+                continue
+            if (span := spans[series]) and time > span[1]:
+                span[1] = time
+            elif self.extend(part.heads[series], time):
+                return True
+            else:
+                spans[series] = self[part.heads[series]]
+        return False
+
 
 class _Import:
     def __init__(self, nodes: Nodes, writer: Writer, target: Target) -> None:
@@ -97,9 +119,11 @@ class _Import:
         self._time = 0
         self._tags: list[int] = []
         self._fields: list[int] = []
-        self._heads: dict[tuple[Any, ...], lines.Text] = {}
+        self._heads: dict[tuple[Any, ...], bytes] = {}
         self._spans, self._dropped = _Spans(), _Spans()
         self._seen: dict[_Key, tuple[Any, Any]] = {}  # The values of a series and time, and the row of each.
+        self._packed: Batch | None = None
+        self._packers: list[Callable[[int, int], Values]] = []  # Those of that batch.
         self._warned: set[str] = set()
         self._sampled: dict[int, list[bytes]] = {}
 
@@ -132,9 +156,10 @@ class _Import:
         target, names = self._target, [column.name for column in columns]
         self._columns = columns
         lines.name(target.table, "table")
-        if len(names) > 1 + lines.TAGS_MAX + lines.FIELDS_MAX:
-            raise make("limit", f"the columns exceed the limit of {lines.FIELDS_MAX} fields")
-        if twice := [name for at, name in enumerate(names) if name in names[:at]]:
+        if len(names) > 1 + lines.TAGS_MAX + _FIELDS_MAX:
+            raise make("limit", f"the columns exceed the limit of {_FIELDS_MAX} fields")
+        if len(set(names)) < len(names):
+            twice = [name for at, name in enumerate(names) if name in names[:at]]
             raise _bad_column(twice[0], "occurs twice")
         if target.time not in names:
             raise _bad_column(target.time, "is missing: name the column that has the timestamps")
@@ -151,7 +176,7 @@ class _Import:
                 raise _bad_column(column.name, "has floats, which cannot be a tag: cast it to strings")
             else:
                 (self._tags if column.name in tags else self._fields).append(at)
-        for role, places, most in ("tags", self._tags, lines.TAGS_MAX), ("fields", self._fields, lines.FIELDS_MAX):
+        for role, places, most in ("tags", self._tags, lines.TAGS_MAX), ("fields", self._fields, _FIELDS_MAX):
             if len(places) > most:
                 raise make("limit", f"the columns exceed the limit of {most} {role}")
         if not self._fields:
@@ -162,7 +187,7 @@ class _Import:
 
     # ---- Slices -----------------------------------------------------------------------------------------------------
 
-    def _times(self, stamps: list[Any]) -> list[Any]:
+    def _times(self, stamps: list[Any]) -> Sequence[Any]:
         column = self._columns[self._time]
         unit, times = column.unit_ns or self._target.unit_ns or 1, stamps
         if column.kind == FLOAT:  # The digits of 1767600000.123 count, not its binary value.
@@ -170,9 +195,12 @@ class _Import:
                      for stamp in stamps]
         elif unit != 1:
             times = [stamp and stamp * unit for stamp in stamps]
-        return [time if time is not None and -2**63 <= time < 2**63 else None for time in times]
+        try:
+            return array.array("q", times)
+        except (TypeError, OverflowError):
+            return [time if time is not None and -2**63 <= time < 2**63 else None for time in times]
 
-    def _head(self, values: tuple[Any, ...], row: int) -> lines.Text:
+    def _head(self, values: tuple[Any, ...], row: int) -> bytes:
         names = [self._columns[at].name for at in self._tags]
         try:
             tags = [(name, text) for name, value in zip(names, values) if (text := _tag_text(name, value))]
@@ -180,18 +208,25 @@ class _Import:
         except Error as error:
             raise _at_row(row, error) from None
 
-    def _slices(self, batches: list[Batch], row: int) -> Iterator[_Slice]:
-        step = max(16, _SLICE_VALUES // len(self._columns))
-        for batch in batches:
-            readers = [arrow.reader(column, batch, at) for at, column in enumerate(self._columns)]
-            for start in range(0, batch.rows, step):
-                count = min(step, batch.rows - start)
-                stamps = readers[self._time](start, count)
-                tags = zip(*(readers[at](start, count) for at in self._tags)) if self._tags else [()] * count
-                heads = [self._heads.get(values) or self._head(values, at) for at, values in enumerate(tags, row)]
-                yield _Slice(row, stamps, self._times(stamps), heads,
-                             lambda: [readers[at](start, count) for at in self._fields])
-                row += count
+    def _values(self, batch: Batch, start: int, count: int) -> list[Values]:
+        if self._packed is not batch:  # A packer holds the entries of a dictionary, so only one batch has them.
+            self._packed, self._packers = batch, [arrow.packer(self._columns[at], batch, at) for at in self._fields
+                                                  if self._columns[at].kind]
+        return [pack(start, count) for pack in self._packers]
+
+    def _slices(self, batch: Batch, row: int) -> Iterator[_Slice]:
+        step, columns = min(max(16, _SLICE_VALUES // len(self._columns)), items.ROWS_MAX), self._columns
+        stamps, *tags = (arrow.reader(columns[at], batch, at) for at in (self._time, *self._tags))
+        for start in range(0, batch.rows, step):
+            count = min(step, batch.rows - start)
+            distinct, series = blocks.dictionary(zip(*(read(start, count) for read in tags)) if tags else [()] * count)
+            heads: list[Any] = list(map(self._heads.get, distinct))
+            at = 0
+            for number in range(len(heads)) if None in heads else ():
+                at = series.index(number, at)
+                heads[number] = heads[number] or self._head(distinct[number], row + start + at)
+            yield _Slice(row + start, self._times(stamps(start, count)), heads, series,
+                         functools.partial(stamps, start, count), functools.partial(self._values, batch, start, count))
 
     # ---- Guards -----------------------------------------------------------------------------------------------------
 
@@ -203,7 +238,7 @@ class _Import:
             return
         times = part.times if not column.unit_ns else part.times[:1] if part.row == 0 else []
         for row, time in enumerate(times, part.row):
-            if time and (unit := likely_unit(time)):
+            if time and time < BARE_END_NS and (unit := likely_unit(time)):
                 remedy = (f"convert the numbers to timestamps with their unit, probably {unit}, or specify" if
                           column.unit_ns else f"specify the precision {unit}, or")
                 raise InvalidError(f'row {row}: column "{column.name}": timestamp {time} ns is in 1970: {remedy} the '
@@ -220,11 +255,13 @@ class _Import:
 
     def _check_repeats(self, part: _Slice, twice: set[_Key] | None) -> None:
         """Only the keys in `twice` can repeat. For a stream it is None, and values are forgotten in time."""
-        keys = list(zip(part.heads, part.times))
+        keys = list(part.keys())
         if twice is not None and twice.isdisjoint(keys):
             return
-        columns = [[value and hash(value) for value in values] if self._columns[at].kind == STRING else values
-                   for at, values in zip(self._fields, part.fields())]
+        columns = [[(hash(value) if field.kind == STRING else value) if has else None
+                    for value, has in zip(field.cells(), field.present)] for field in part.fields()]
+        if not columns:
+            return
         if twice is None and len(self._seen) >= min(_REMEMBERED_ROWS, _REMEMBERED_VALUES // len(columns)):
             self._seen, self._dropped = {}, _Spans({head: span.copy() for head, span in self._spans.items()})
         for row, key, values in zip(itertools.count(part.row), keys, zip(*columns)):
@@ -244,12 +281,12 @@ class _Import:
             merged = [(old, earlier) if value is None else (value, row) for value, old, earlier in zip(values, *known)]
             self._seen[key] = [value for value, _ in merged], [earlier for _, earlier in merged]
 
-    def _keys_that_repeat(self, batches: list[Batch]) -> set[_Key]:
+    def _keys_that_repeat(self, parts: list[_Slice]) -> set[_Key]:
         """Hashes take less memory than keys. If two are equal by chance, one more key is checked."""
         hashes: set[int] = set()
         twice: set[_Key] = set()
-        for part in self._slices(batches, 0):
-            for key in zip(part.heads, part.times):
+        for part in parts:
+            for key in part.keys():
                 if hash(key) in hashes:
                     twice.add(key)
                 hashes.add(hash(key))
@@ -272,63 +309,79 @@ class _Import:
                 self._warn(f"text {at}", f'column "{column.name}" is stored as a string field: specify it as a tag if '
                                          "it identifies a device, or specify the tags without it")
 
-    def check(self, batches: list[Batch], row: int) -> None:
-        in_memory = self._target.in_memory
+    def check(self, batches: list[Batch], row: int) -> list[_Slice]:
+        in_memory, parts = self._target.in_memory, []
         may_repeat = not in_memory
-        for part in self._slices(batches, row):
-            self._check_unit(part)
-            may_repeat = may_repeat or any(self._spans.extend(head, time) for head, time in zip(part.heads, part.times)
-                                           if time is not None)
+        for batch in batches:
+            for part in self._slices(batch, row):
+                self._check_unit(part)
+                may_repeat = may_repeat or self._spans.extend_all(part)
+                parts.append(part)
+            row += batch.rows
         if may_repeat:
-            twice = self._keys_that_repeat(batches) if in_memory else None
-            for part in self._slices(batches, row):
+            twice = self._keys_that_repeat(parts) if in_memory else None
+            for part in parts:
                 self._check_repeats(part, twice)
         for batch in batches:
             self._check_texts(batch)
+        return parts
 
     # ---- Writing ----------------------------------------------------------------------------------------------------
 
-    def _queue(self, part: _Slice, fields: list[tuple[Field, list[Any]]], start: int) -> int:
-        """Queue the rows from `start` on, up to one that needs the site or is an error. Returns its index."""
-        types, times = self._writer.types(self._target.table), part.times[start:]
-        count, typed = len(times), []
-        for field, values in fields:
-            assert field.kind
-            own = values = values[start:]
-            kind = types.get(field.name)
-            if kind != field.kind:
-                values = [None if value is None or kind is None else lines.convert(value, field.kind, kind)
-                          for value in own]
-            if kind != field.kind or None in times:
-                count = next((at for at in range(count)
-                              if own[at] is not None and (values[at] is None or times[at] is None)), count)
-            if kind:
-                typed.append((field.name, field.kind, own))
-        cells = [lines.cells(lines.name(name, "field"), kind, values[:count]) for name, kind, values in typed]
-        heads = part.heads[start:start + count]
-        texts = map(b"".join, zip(*(column for column, _ in cells)))
-        rows = [b"%b %b %d\n" % (head.data, text[1:], time) for head, text, time in zip(heads, texts, times) if text]
-        if rows:
-            is_extended = any(is_extended for _, is_extended in itertools.chain(cells, heads))
-            self._writer.sender.add(rows, EXTENDED if is_extended else PLAIN)
-            self.taken += len(rows)
-        return start + count
+    def _first_unusual(self, part: _Slice, fields: list[Values], start: int) -> int:
+        """The first row from `start` on that needs the site or is an error, or else the number of rows."""
+        types, end = self._writer.types(self._target.table), len(part.times)
+        for field in fields:
+            if (kind := types.get(field.name)) is None:
+                end = at if (at := field.present.find(1, start, end)) >= 0 else end
+            elif kind != field.kind:
+                cells = field.cells()
+                end = next((at for at in range(start, end)
+                            if field.present[at] and lines.convert(cells[at], field.kind, kind) is None), end)
+        if isinstance(part.times, list):
+            has_values = blocks.rows_with_values(fields, len(part.times))
+            end = next((at for at in range(start, end) if has_values[at] and part.times[at] is None), end)
+        return end
 
-    def write(self, batches: list[Batch], row: int) -> None:
-        for part in self._slices(batches, row):
-            fields = [(self._columns[at], values) for at, values in zip(self._fields, part.fields())
-                      if self._columns[at].kind]
-            at = -1
-            while (at := self._queue(part, fields, at + 1)) < len(part.times):
-                try:
-                    if part.times[at] is None:
-                        raise _bad_column(self._target.time, "has no timestamp" if part.stamps[at] is None else
-                                          "is outside the years 1678 to 2261")
-                    values = [(field.name, str(field.kind), own[at]) for field, own in fields if own[at] is not None]
-                    self._writer.write_row(self._target.table, part.heads[at], values, part.times[at])
-                except Error as error:
-                    raise _at_row(part.row + at, error) from None
-                self.taken += 1
+    def _queue(self, part: _Slice, fields: list[Values], start: int, end: int, row_size: int) -> None:
+        heads, series, times = part.heads, part.series, part.times[start:end]
+        if end - start < len(series):
+            heads, series = blocks.dictionary(map(heads.__getitem__, series[start:end]))
+            fields = [field.cut(start, end) for field in fields if field.present.find(1, start, end) >= 0]
+        block = Block(heads, series, times if isinstance(times, array.array) else
+                      array.array("q", [time or 0 for time in times]), fields)
+        rows = blocks.rows_with_values(fields, end - start).count(1)
+        if block.is_worth_encoding():
+            self._writer.sender.add_block(block, rows, (end - start) * row_size)
+        elif rows:
+            self._writer.sender.add(block.lines())
+        self.taken += rows
+
+    def _write_alone(self, part: _Slice, fields: list[Values], at: int) -> None:
+        try:
+            if part.times[at] is None:
+                raise _bad_column(self._target.time, "has no timestamp" if part.stamps()[at] is None else
+                                  "is outside the years 1678 to 2261")
+            row = [(field.name, field.kind, field.cut(at, at + 1).cells()[0]) for field in fields if field.present[at]]
+            for first in range(0, len(row), lines.FIELDS_MAX):
+                self._writer.write_row(self._target.table, part.heads[part.series[at]],
+                                       row[first:first + lines.FIELDS_MAX], part.times[at])
+        except Error as error:
+            raise _at_row(part.row + at, error) from None
+        self.taken += 1
+
+    def write(self, parts: Iterable[_Slice]) -> None:
+        for part in parts:
+            fields = [field for field in part.fields() if 1 in field.present]
+            row_size = max(map(len, part.heads)) + sum(field.size_max() for field in fields)
+            start, step = 0, max(1, BATCH_BYTES // row_size)
+            while start < len(part.times):
+                end = self._first_unusual(part, fields, start)
+                for first in range(start, end, step):
+                    self._queue(part, fields, first, min(first + step, end), row_size)
+                if end < len(part.times):
+                    self._write_alone(part, fields, end)
+                start = end + 1
 
 
 def write(nodes: Nodes, writer: Writer, target: Target, source: arrow.Source) -> int:
@@ -339,8 +392,7 @@ def write(nodes: Nodes, writer: Writer, target: Target, source: arrow.Source) ->
         batch = next(source)
         while batch:
             batches = [batch, *itertools.takewhile(bool, source)] if target.in_memory else [batch]
-            job.check(batches, row)
-            job.write(batches, row)
+            job.write(job.check(batches, row))
             row += batch.rows
             batch = None if target.in_memory else source.send(True)
     except Error as error:

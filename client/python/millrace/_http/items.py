@@ -4,24 +4,25 @@ Every length is checked against the bytes that arrive, and the response must end
 """
 import itertools
 import struct
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from typing import Any
 
 from .._errors import make
 from .nodes import Response
-from .result import (BOOLEAN, FLOAT, INTEGER, STRING, TAG, TIME, UNSIGNED, Cells, End, Event, Rows, Series, Shape,
-                     decode)
+from .result import (BOOLEAN, FLOAT, INTEGER, STRING, TAG, TIME, UNSIGNED, Cells, End, Event, Packed, Rows, Series,
+                     Shape, decode)
 
 TYPE = "application/vnd.millrace.items"
 
-_NULL, _SERIES, _COLUMN, _WARNING, _RESULT, _SHAPE, _TYPE, _BLOCK, _END = 0, 16, 18, 19, 20, 21, 22, 24, 255
+_NULL, _SERIES, COLUMN, _WARNING, _RESULT, _SHAPE, _TYPE, BLOCK, _END = 0, 16, 18, 19, 20, 21, 22, 24, 255
 _LETTERS = {FLOAT: "d", INTEGER: "q", UNSIGNED: "Q", BOOLEAN: "Q", TIME: "q"}
 _CELLS = {kind: struct.Struct(f"<{letter}{'4x' if kind == TIME else ''}") for kind, letter in _LETTERS.items()}
 _CODES = dict(enumerate(
     ["no memory", "i/o", "corrupt", "invalid", "not found", "not leader", "busy", "timeout", "canceled", "unavailable",
      "type conflict", "limit", "too large", "disk full", "sequence", "version", "too old", "denied"], 2))
-_ROWS_MAX = 1024  # In a block, and in an event.
+ROWS_MAX = 1024  # In a block, and in an event.
 _ITEM_MAX = 2**28
+_BYTES, _FLAGS = bytes(range(256)), b"\0" + b"\1" * 255
 
 
 class _Reader:
@@ -46,6 +47,13 @@ class _Reader:
         self._at += size
         return self._data[self._at - size:self._at]
 
+    def view(self, size: int) -> memoryview:
+        """As take(), without a copy."""
+        if self._at + size > len(self._data):
+            self._fill(size)
+        self._at += size
+        return memoryview(self._data)[self._at - size:self._at]
+
     def byte(self) -> int:
         return self.take(1)[0]
 
@@ -64,26 +72,39 @@ class _Reader:
         return self._at == len(self._data) and not (self._response and self._response.read())
 
 
-def _block_column(block: _Reader, rows: int) -> Cells:
+def _block_strings(block: _Reader, rows: int) -> tuple[Sequence[int], list[bytes]]:
+    """The indexes are bytes if they fit, since those can be translated without an object for each."""
+    raw, count = block.take(2 * rows), block.numbers("H")[0]
+    ends = (0, *block.numbers("I", count))
+    text = block.take(ends[-1])
+    entries = [text[start:end] for start, end in itertools.pairwise(ends)]
+    if not text.isascii():
+        entries = [decode(entry).encode() for entry in entries]
+    if count <= 256 and raw[1::2] == bytes(rows) and not raw[::2].translate(None, _BYTES[:count]):
+        return raw[::2], entries
+    if max(indexes := memoryview(raw).cast("H")) >= count:
+        raise ValueError("a string has no entry")
+    return indexes, entries
+
+
+def _block_column(block: _Reader, rows: int) -> Packed:
     if (kind := block.byte()) == _NULL:
-        return Cells(set(), [None] * rows)
-    present = block.take(rows) if block.byte() else None
-    numbers = block.numbers("H" if kind == STRING else _LETTERS[kind], rows)
-    values = list(numbers) if present is None else [number if has else None for number, has in zip(numbers, present)]
+        return Packed(set(), bytes(rows), None)
+    present = block.take(rows).translate(_FLAGS) if block.byte() else b"\1" * rows
+    kinds = {kind} if 1 in present else set()
     if kind == STRING:
-        ends = (0, *block.numbers("I", block.numbers("H")[0]))
-        text = block.take(ends[-1])
-        entries = [decode(text[start:end]) for start, end in itertools.pairwise(ends)]
-        values = [None if entry is None else entries[entry] for entry in values]
-    return Cells({kind} if present is None or any(present) else set(), values)
+        return Packed(kinds, present, *_block_strings(block, rows))
+    if kind not in _LETTERS:
+        raise ValueError(f"a column has the kind {kind}")
+    return Packed(kinds, present, block.view(8 * rows))
 
 
 def _block(reader: _Reader, columns: int) -> Rows:
     rows, size = reader.numbers("Q")[0], reader.numbers("I")[0]
-    if not 0 < rows <= _ROWS_MAX:
+    if not 0 < rows <= ROWS_MAX:
         raise ValueError("a block has a wrong number of rows")
     block = _Reader(reader.take(size))
-    found = Rows([_block_column(block, rows) for _ in range(columns)])
+    found = Rows(rows, [_block_column(block, rows) for _ in range(columns)])
     if not block.is_done():
         raise ValueError("a block has too many columns")
     return found
@@ -91,9 +112,9 @@ def _block(reader: _Reader, columns: int) -> Rows:
 
 def _cells(reader: _Reader, kind: int, columns: int) -> tuple[Rows, int]:
     """Rows that come cell by cell, from one of this kind on. Also returns the kind of the next item."""
-    found = Rows([Cells(set(), []) for _ in range(columns)])
-    for _ in range(_ROWS_MAX):
-        for kinds, values in found.columns:
+    found = [Cells(set(), []) for _ in range(columns)]
+    for _ in range(ROWS_MAX):
+        for kinds, values in found:
             if kind == _NULL:
                 values.append(None)
             else:
@@ -103,7 +124,7 @@ def _cells(reader: _Reader, kind: int, columns: int) -> tuple[Rows, int]:
             kind = reader.byte()
         if kind > TIME:
             break
-    return found, kind
+    return Rows(len(found[0].values), found), kind
 
 
 def _events(reader: _Reader) -> Iterator[Event]:
@@ -117,7 +138,7 @@ def _events(reader: _Reader) -> Iterator[Event]:
             series = Series(reader.text(), [], [])
             while (kind := reader.byte()) == TAG:
                 series.tags.append((reader.text(), reader.text()))
-            while kind == _COLUMN:
+            while kind == COLUMN:
                 series.columns.append(reader.text())
                 kind = reader.byte()
             columns = len(series.columns)
@@ -128,7 +149,7 @@ def _events(reader: _Reader) -> Iterator[Event]:
                 shape.types.append((reader.numbers("Q")[0], reader.text()))
             yield shape
         else:
-            if kind == _BLOCK and columns:
+            if kind == BLOCK and columns:
                 yield _block(reader, columns)
             elif kind == _WARNING:
                 warnings.append(reader.text())

@@ -3,10 +3,10 @@
 Infinities, and names that would end a line or be taken for a comment, need the node's `encoding=extended`.
 """
 import codecs
-import math
+import functools
 import re
 from collections.abc import Iterable, Iterator
-from typing import Any, NamedTuple
+from typing import Any
 
 from .._errors import InvalidError, make
 from .stamps import Batch
@@ -14,6 +14,7 @@ from .stamps import Batch
 FLOAT, INTEGER, UNSIGNED, BOOLEAN, STRING = "float", "integer", "unsigned", "boolean", "string"
 NUMBERS = FLOAT, INTEGER, UNSIGNED
 TAGS_MAX, FIELDS_MAX = 64, 1024
+CACHED_MAX = 4096  # For heads, names, and tables with known types.
 
 _NAME_MAX, _KEY_MAX = 1024, 16384
 _SPECIAL = {"table": re.compile(rb"[\\, ]"), "other": re.compile(rb"[\\, =]")}
@@ -25,18 +26,12 @@ _LINE = re.compile(rb'(?:[ \t]|\xef\xbb\xbf)*+(?:#[^\n]*+|\r?(?=\n|\Z)|((?:\\[ ,
                    rb'(?:\\[ ,=]|="(?:[^"\\]++|\\.)*+"(?![^, \r\n])|[^ \r\n]|\r(?!\n|\Z))*+)([^\n]*+))\n?', re.DOTALL)
 
 
-class Text(NamedTuple):
-    data: bytes
-    is_extended: bool
-
-
-def _escape(text: str, role: str) -> Text:
+def _escape(text: str, role: str) -> bytes:
     data = _SPECIAL.get(role, _SPECIAL["other"]).sub(rb"\\\g<0>", text.encode())
-    data, count = _NEEDS_HEX.get(role, _NEEDS_HEX["other"]).subn(lambda found: b"\\x%02x" % found[0][0], data)
-    return Text(data, count > 0)
+    return _NEEDS_HEX.get(role, _NEEDS_HEX["other"]).sub(lambda found: b"\\x%02x" % found[0][0], data)
 
 
-def name(text: str, role: str) -> Text:
+def name(text: str, role: str) -> bytes:
     """The name of a "table", "tag" or "field"."""
     if not isinstance(text, str):
         raise TypeError(f"the name of a {role} must be a str, not {type(text).__name__}")
@@ -53,30 +48,37 @@ def _size_in_key(text: str) -> int:
     return size + (size.bit_length() + 6) // 7
 
 
-def head(table: str, tags: Iterable[tuple[str, str]]) -> Text:
+def head(table: str, tags: Iterable[tuple[str, str]]) -> bytes:
     """Only a node knows the name under which the database is stored, so the key is checked with the shortest one."""
     parts = [name(table, "table")]
     key_size = _size_in_key("d") + _size_in_key(table)
     for key, value in tags:
         if "\0" in value:
             raise InvalidError(f'tag "{key}" has a NUL byte, which a tag cannot contain')
-        parts += Text(b",", False), name(key, "tag"), Text(b"=", False), _escape(value, "value")
+        parts += b",", name(key, "tag"), b"=", _escape(value, "value")
         if (size := len(value.encode())) > _KEY_MAX:
             raise make("limit", f'tag "{key}": its value has {size} bytes, at most {_KEY_MAX} are allowed: write long '
                                 "text as a string field")
         key_size += _size_in_key(key) + _size_in_key(value)
     if key_size > _KEY_MAX:
         raise InvalidError(f"the series key is longer than {_KEY_MAX} bytes: write long text as a string field")
-    return Text(b"".join(part.data for part in parts), any(part.is_extended for part in parts))
+    return b"".join(parts)
 
 
-def cells(field: Text, kind: str, values: list[Any]) -> tuple[list[bytes], bool]:
-    """For each value ",NAME=VALUE", or nothing if it is None; and whether any of them is extended."""
-    form = b"," + field.data.replace(b"%", b"%%") + b"=" + _FORMATS[kind]
+@functools.lru_cache(CACHED_MAX)
+def _form(field: str, kind: str) -> bytes:
+    return name(field, "field").replace(b"%", b"%%") + b"=" + _FORMATS[kind]
+
+
+def cells(field: str, kind: str, values: Iterable[Any]) -> Iterator[bytes]:
+    """NAME=VALUE for each value."""
     if kind == STRING:
-        values = [value and value.replace(b"\\", b"\\\\").replace(b'"', b'\\"') for value in values]
-    is_extended = field.is_extended or (kind == FLOAT and (math.inf in values or -math.inf in values))
-    return [b"" if value is None else form % value for value in values], is_extended
+        values = (value.replace(b"\\", b"\\\\").replace(b'"', b'\\"') for value in values)
+    return map(_form(field, kind).__mod__, values)
+
+
+def line(start: bytes, row: Iterable[bytes], time_ns: int) -> bytes:
+    return b"%b %b %d\n" % (start, b",".join(row), time_ns)
 
 
 def convert(value: Any, own: str, kind: str) -> Any:

@@ -22,6 +22,6 @@ def events(response: Response) -> Iterator[Event]:
     for series in found:
         yield Series("", list(series["metric"].items()), ["time", "value"])
         samples = series["values"] if "values" in series else [series["value"]]
-        yield Rows([Cells({TIME}, [time_ns(seconds) for seconds, _ in samples]),
-                    Cells({kind}, [value if kind == STRING else float(value) for _, value in samples])])
+        yield Rows(len(samples), [Cells({TIME}, [time_ns(seconds) for seconds, _ in samples]),
+                                  Cells({kind}, [value if kind == STRING else float(value) for _, value in samples])])
     yield End(body.get("warnings", []) + body.get("infos", []))

@@ -5,13 +5,15 @@
 A result has one schema, which follows from its announced shape and a survey of its first rows. The rules are those of
 client/lib/arrow/arrow_shape.c.
 
+The numbers of a block have Arrow's layout already, so they are copied as bytes.
+
 Memory: the surveyed rows, and one batch.
 """
 import array
 import collections
 import dataclasses
 import itertools
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from typing import Any, NamedTuple
 
 from .._columns import bitmap
@@ -23,6 +25,7 @@ NUMBERS = {FLOAT, INTEGER, UNSIGNED}
 
 _FORMATS = {FLOAT: "g", INTEGER: "l", UNSIGNED: "L", BOOLEAN: "b", STRING: "u", TIME: "tsn:UTC", TAG: "i"}
 _LETTERS = {FLOAT: "d", INTEGER: "q", UNSIGNED: "Q", TIME: "q"}
+_WIDTHS = {BOOLEAN: 1, STRING: 0, TAG: 4}  # The bytes that a row takes in _Column.data, unless they are eight.
 _OF_TABLE, _OF_TAG, _OF_CELLS = 1, 2, 3  # Where a column comes from, in the order of the schema.
 _BATCH_ROWS, _BATCH_BYTES = 65536, 8 << 20
 _SURVEY_CELLS = 1 << 17  # About a MiB of the response.
@@ -46,8 +49,29 @@ class Cells(NamedTuple):
     values: list[Any]
 
 
+class Packed(NamedTuple):
+    """A column of a block. It has one kind, or none if all its cells are null."""
+
+    kinds: set[int]
+    present: bytes  # 0 for each null.
+    data: Any  # Eight bytes for each row. For strings, a sequence with the index of each row's entry.
+    entries: Sequence[bytes] = ()  # They are valid UTF-8.
+
+    @property
+    def values(self) -> list[Any]:
+        if not self.kinds:
+            return [None] * len(self.present)
+        found = (map([entry.decode() for entry in self.entries].__getitem__, self.data) if self.entries else
+                 self.data.cast(_LETTERS.get(min(self.kinds), "Q")))
+        return [value if has else None for value, has in zip(found, self.present)]
+
+
 class Rows(NamedTuple):
-    columns: list[Cells]
+    length: int
+    columns: Sequence[Cells | Packed]
+
+    def part(self, rows: slice) -> "Rows":
+        return Rows(len(range(self.length)[rows]), [Cells(cells.kinds, cells.values[rows]) for cells in self.columns])
 
 
 class End(NamedTuple):
@@ -71,10 +95,26 @@ def decode(text: bytes) -> str:
         return text.decode(errors="surrogateescape").translate(_WINDOWS_1252)
 
 
-def _strings(values: list[Any]) -> tuple[memoryview, memoryview]:
-    texts = [value.encode() if value else b"" for value in values]
+def both(flags: bytes, others: bytes) -> bytes:
+    """Of two sequences of 0 and 1, those that are 1 in both."""
+    return (int.from_bytes(flags) & int.from_bytes(others)).to_bytes(len(flags))
+
+
+def _strings(texts: list[bytes]) -> tuple[memoryview, memoryview]:
     offsets = array.array("i", itertools.accumulate(map(len, texts), initial=0))
     return memoryview(offsets).cast("B"), memoryview(b"".join(texts))
+
+
+def _look_up(letter: str, table: list[int], indexes: Sequence[int]) -> bytes | bytearray:
+    """An array of table[index] for each index."""
+    if not isinstance(indexes, bytes):
+        return array.array(letter, map(table.__getitem__, indexes)).tobytes()
+    items = array.array(letter, table)
+    size, raw = items.itemsize, items.tobytes()
+    found = bytearray(size * len(indexes))
+    for at in range(size):
+        found[at::size] = indexes.translate(raw[at::size].ljust(256))
+    return found
 
 
 @dataclasses.dataclass(eq=False)
@@ -88,11 +128,17 @@ class _Column:
     is_tag: bool = False  # An empty string is null.
     kind: int = 0
     title: str = ""
-    values: list[Any] = dataclasses.field(default_factory=list)  # Those that are not in a batch yet.
+    # The rows that are not in a batch yet, except for nulls at their end:
+    present: bytearray = dataclasses.field(default_factory=bytearray)
+    data: bytearray = dataclasses.field(default_factory=bytearray)
+    texts: list[bytes] = dataclasses.field(default_factory=list)
+    indexes: dict[bytes, int] = dataclasses.field(default_factory=dict)  # The dictionary of a tag.
 
-    def survey(self, cells: Cells) -> None:
+    def survey(self, cells: Cells | Packed) -> None:
         self.kinds |= cells.kinds
-        if cells.kinds & {INTEGER, UNSIGNED}:
+        if not cells.kinds & {INTEGER, UNSIGNED}:
+            return
+        if isinstance(cells, Cells) or not bytes(cells.data)[7::8].isascii():  # Otherwise no top bit is set.
             integers = [value for value in cells.values if type(value) is int]
             self.has_negative |= min(integers, default=0) < 0
             self.has_huge |= max(integers, default=0) >= 2**63
@@ -118,30 +164,71 @@ class _Column:
         return make("type conflict", f'the column "{self.title}" has a value that does not fit the type of its first '
                                      "rows: cast it, or multiply it by 1.0")
 
-    def add(self, cells: Cells) -> None:
-        fitting = {STRING, TAG_COLUMN} if self.is_tag or self.kind == STRING else {self.kind}
-        if self.kind in NUMBERS:
-            fitting |= {INTEGER, UNSIGNED}
-        if not cells.kinds <= fitting and any(value is not None for value in cells.values):
-            raise self.misfit()
-        self.values += [value or None for value in cells.values] if self.is_tag else cells.values
+    def _pad(self, rows: int) -> None:
+        if missing := rows - len(self.present):
+            self.present += bytes(missing)
+            self.data += bytes(missing * _WIDTHS.get(self.kind, 8))
+            self.texts += [b""] * missing if self.kind == STRING else []
 
-    def cut(self, rows: int, entries: dict[str, int]) -> list[Any]:
-        """Take the first rows as buffers. The new values of a tag are added to `entries`."""
-        values, self.values = self.values[:rows], self.values[rows:]
-        valid = bitmap([value is not None for value in values]) if None in values else None
-        if self.kind == STRING:
-            return [valid, None, *_strings(values)]
-        if self.kind == BOOLEAN:
-            return [valid, bitmap([bool(value) for value in values]), None, None]
+    def _index(self, text: bytes) -> int:
+        return self.indexes.setdefault(text, len(self.indexes)) if text else 0
+
+    def _add_packed(self, cells: Packed) -> None:
+        present = cells.present
+        if self.is_tag and b"" in cells.entries:
+            present = both(present, bytes(_look_up("B", list(map(bool, cells.entries)), cells.data)))
+        self.present += present
         if self.kind == TAG:
-            values = [0 if value is None else entries.setdefault(value, len(entries)) for value in values]
-        elif valid:
-            values = [0 if value is None else value for value in values]
-        try:
-            return [valid, memoryview(array.array(_LETTERS.get(self.kind, "i"), values)).cast("B"), None, None]
-        except OverflowError:
-            raise self.misfit() from None
+            self.data += _look_up("i", list(map(self._index, cells.entries)), cells.data)
+        elif self.kind == STRING:
+            self.texts += map(cells.entries.__getitem__, cells.data)
+        else:
+            self.data += bytes(cells.data)[::8] if self.kind == BOOLEAN else cells.data
+
+    def _add_values(self, values: list[Any]) -> None:
+        self.present.extend(map(bool, values) if self.is_tag else [value is not None for value in values])
+        if self.kind == TAG:
+            self.data += array.array("i", [self._index(value.encode()) if value else 0 for value in values])
+        elif self.kind == STRING:
+            self.texts += [value.encode() if value else b"" for value in values]
+        elif self.kind == BOOLEAN:
+            self.data.extend(map(bool, values))
+        else:
+            try:
+                self.data += array.array(_LETTERS[self.kind], [0 if value is None else value for value in values])
+            except OverflowError:
+                raise self.misfit() from None
+
+    def add(self, row: int, cells: Cells | Packed) -> int:
+        """Add cells that begin at this row of the batch. Returns the size of their strings."""
+        fitting = {STRING, TAG_COLUMN} if self.is_tag or self.kind == STRING else {self.kind}
+        self._pad(row)
+        if isinstance(cells, Packed) and cells.kinds <= fitting:
+            self._add_packed(cells)
+        elif cells.kinds <= fitting | ({INTEGER, UNSIGNED} if self.kind in NUMBERS else set()):
+            self._add_values(cells.values)
+        elif any(value is not None for value in cells.values):
+            raise self.misfit()
+        return sum(map(len, self.texts[row:]))
+
+    def repeat(self, row: int, text: bytes, count: int) -> int:
+        """As add(), for the table or a tag of a series."""
+        self._pad(row)
+        self.present += b"\1" * count
+        if self.kind == TAG:
+            self.data += self._index(text).to_bytes(4, "little") * count
+            return 0
+        self.texts += [text] * count
+        return count * len(text)
+
+    def cut(self, rows: int) -> list[Any]:
+        """Take all rows as buffers, but for the dictionary of a tag."""
+        self._pad(rows)
+        valid, data, texts = bitmap(self.present) if 0 in self.present else None, self.data, self.texts
+        self.present, self.data, self.texts = bytearray(), bytearray(), []
+        if self.kind == STRING:
+            return [valid, None, *_strings(texts)]
+        return [valid, bitmap(data) if self.kind == BOOLEAN else memoryview(data).toreadonly(), None, None]
 
 
 class Reading:
@@ -153,7 +240,7 @@ class Reading:
         self._columns: list[_Column] = []
         self._named: dict[tuple[int, str], list[_Column]] = {}
         self._hides_table = self._is_settled = self._has_ended = False
-        self._labels: list[tuple[_Column, str]] = []  # The table and the tags of the current series.
+        self._labels: list[tuple[_Column, bytes]] = []  # The table and the tags of the current series.
         self._cells: list[_Column] = []
         self._rows = self._text_size = 0
         self._surveyed = self._survey(first, blind_cells)
@@ -181,8 +268,9 @@ class Reading:
                 self._add_column(_Column(source, name))
             return self._named[source, name][used[source, name] - 1]
 
-        self._labels = [(find(_OF_TABLE, "table"), series.name)] if series.name and not self._hides_table else []
-        self._labels += [(find(_OF_TAG, name), value) for name, value in series.tags]
+        labels = [(find(_OF_TABLE, "table"), series.name)] if series.name and not self._hides_table else []
+        labels += [(find(_OF_TAG, name), value) for name, value in series.tags]
+        self._labels = [(column, text.encode()) for column, text in labels if text]
         self._cells = [find(_OF_CELLS, name) for name in series.columns]
 
     def _survey(self, event: Event, most: float) -> collections.deque[Event]:
@@ -201,7 +289,7 @@ class Reading:
             elif isinstance(event, Rows):
                 for column, found in zip(self._cells, event.columns):
                     column.survey(found)
-                    cells += len(found.values) + _text_size(found) // 8
+                    cells += event.length + _text_size(found) // 8
             if isinstance(event, End) or cells >= most:
                 return surveyed
             event = next(self._events)
@@ -218,16 +306,14 @@ class Reading:
             repeats[column.name] += 1
 
     def _add_rows(self, rows: Rows) -> None:
-        count = len(rows.columns[0].values)
+        if rows.length > (room := self._rows_max - self._rows):
+            self._surveyed.appendleft(rows.part(slice(room, None)))
+            rows = rows.part(slice(room))
         for column, cells in zip(self._cells, rows.columns):
-            column.add(cells)
-            self._text_size += _text_size(cells) if column.kind == STRING else 0
+            self._text_size += column.add(self._rows, cells) if cells.kinds else 0
         for column, text in self._labels:
-            column.values += [text or None] * count
-            self._text_size += count * len(text) if column.kind == STRING else 0
-        self._rows += count
-        for column in self._columns:
-            column.values += [None] * (self._rows - len(column.values))
+            self._text_size += column.repeat(self._rows, text, rows.length)
+        self._rows += rows.length
 
     def _fill(self) -> int:
         """Return the number of rows for the next batch, which is 0 at the end."""
@@ -239,23 +325,21 @@ class Reading:
                 self._add_rows(event)
             elif isinstance(event, End):
                 self.warnings, self._has_ended = event.warnings, True
-        rows = min(self._rows, self._rows_max)
-        self._rows, self._text_size = self._rows - rows, 0
+        rows, self._rows, self._text_size = self._rows, 0, 0
         return rows
 
     def read(self, most: float) -> Stored:
         """Up to `most` batches, which share one dictionary for each tag."""
-        entries: list[dict[str, int]] = [{} for _ in self._columns]
         batches: list[tuple[int, list[Any]]] = []
         while len(batches) < most and (rows := self._fill()):
-            batches.append((rows, [column.cut(rows, own) for column, own in zip(self._columns, entries)]))
+            batches.append((rows, [column.cut(rows) for column in self._columns]))
         for at, column in enumerate(self._columns):
             if column.kind == TAG:
-                dictionary = _strings(list(entries[at]))
+                dictionary, column.indexes = _strings(list(column.indexes)), {}
                 for _, buffers in batches:
                     buffers[at][2:] = dictionary
         return Stored(self.schema, batches)
 
 
-def _text_size(cells: Cells) -> int:
+def _text_size(cells: Cells | Packed) -> int:
     return sum(map(len, filter(None, cells.values))) if cells.kinds == {STRING} else 0

@@ -18,10 +18,11 @@ from typing import Any
 
 from .. import _unclosed
 from .._errors import Error, TypeConflictError, make, warn_data
+from .blocks import Block
 from .nodes import Failure, Nodes
 
 BATCH_BYTES = 512 * 1024
-PLAIN, EXTENDED = "/api/v3/write_lp?encoding=bytes&precision=ns", "/api/v3/write_lp?encoding=extended&precision=ns"
+EXTENDED, _BLOCKS = "/api/v3/write_lp?encoding=extended&precision=ns", "/api/v3/write_lp?encoding=blocks&precision=ns"
 LINES, BARE_LINES = "/write?precision=ns", "/write?precision="  # Of the second, the node checks the unit.
 
 _WAIT_MAX_S = 0.25  # On Windows, Ctrl-C does not interrupt the wait for a lock.
@@ -43,6 +44,8 @@ class _Batch:
     path: str
     is_awaited: bool  # The caller takes the outcome, and its rows are not counted until then.
     lines: list[bytes] = dataclasses.field(default_factory=list)
+    rows: int = 0
+    blocks: list[Block] = dataclasses.field(default_factory=list)  # A batch has either these or lines.
     size: int = 0
     since: float = dataclasses.field(default_factory=time.monotonic)
     outcome: Outcome | None = None
@@ -59,6 +62,7 @@ class Sender:
         self._changed = threading.Condition()
         self._thread: threading.Thread | None = None
         self._outage = float("-inf")  # When a batch has last run out of time. Only the thread uses it.
+        self._sends_blocks = True  # No node has refused them, as those of 0.14.0 do. Only the thread uses it.
 
         # The condition guards the following members.
         self._queue: collections.deque[_Batch] = collections.deque()  # The first one may be in flight.
@@ -84,29 +88,37 @@ class Sender:
             thread.start()
             self._thread = thread
 
-    def add(self, lines: list[bytes], path: str) -> None:
-        """Queue rows. This waits while the buffer is full."""
+    def _admit(self, path: str, rows: int, size: int) -> _Batch:
+        """Count rows in the batch that is to get them. This waits while the buffer is full."""
+        if self._size >= self.nodes.settings.buffer_bytes:
+            self._wait(lambda: self._size < self.nodes.settings.buffer_bytes)
+        batch = self._open
+        if batch is None or batch.path != path or batch.size + size > BATCH_BYTES:
+            self._queue.append(batch := _Batch(path, False))
+            self._open = batch
+            self._changed.notify_all()
+        batch.rows += rows
+        batch.size += size
+        self._size += size
+        self._written += rows
+        return batch
+
+    def add(self, lines: list[bytes]) -> None:
         self._start()
         with self._changed:
             for line in lines:
-                if self._size >= self.nodes.settings.buffer_bytes:
-                    self._wait(lambda: self._size < self.nodes.settings.buffer_bytes)
-                batch = self._open
-                if batch is None or batch.size + len(line) > BATCH_BYTES:
-                    self._queue.append(batch := _Batch(path, False))
-                    self._open = batch
-                    self._changed.notify_all()
-                if path == EXTENDED:  # A plain line means the same in this encoding.
-                    batch.path = path
-                batch.size += len(line)
-                self._size += len(line)
-                self._written += 1
-                batch.lines.append(line)
+                self._admit(EXTENDED, 1, len(line)).lines.append(line)
+
+    def add_block(self, block: Block, rows: int, size: int) -> None:
+        """Queue a block, of which so many rows have a value. `size` is at least what a node counts for it."""
+        self._start()
+        with self._changed:
+            self._admit(_BLOCKS, rows, size).blocks.append(block)
 
     def exchange(self, lines: list[bytes], path: str) -> Outcome:
         """Send rows after those that are queued, and wait. The caller passes what it takes of them to count()."""
         self._start()
-        batch = _Batch(path, True, lines)
+        batch = _Batch(path, True, lines, len(lines))
         with self._changed:
             self._open = None
             try:
@@ -180,7 +192,7 @@ class Sender:
             try:
                 outcome = self._send(batch)
             except Exception as error:  # Whatever it is, the caller must not wait for these rows forever.
-                outcome = Outcome(0, len(batch.lines), error if isinstance(error, Error) else make("i/o", repr(error)))
+                outcome = Outcome(0, batch.rows, error if isinstance(error, Error) else make("i/o", repr(error)))
             with self._changed:
                 batch.outcome = outcome
                 if not batch.is_awaited:
@@ -197,31 +209,38 @@ class Sender:
                 self._silence = str(failure)
         return True
 
+    def _post(self, batch: _Batch) -> Outcome:
+        settings, path, pieces = self.nodes.settings, batch.path, batch.lines
+        if batch.blocks and self._sends_blocks:
+            pieces = [block.encode() for block in batch.blocks]
+        elif batch.blocks:
+            path, pieces = EXTENDED, [line for block in batch.blocks for line in block.lines()]
+        response = self.nodes.post(f"{path}&db={urllib.parse.quote(settings.database, safe='')}", b"".join(pieces),
+                                   {"Content-Type": "application/octet-stream" if path == _BLOCKS else "text/plain"},
+                                   settings.timeout_s / min(len(settings.nodes), 3))
+        if response.status == 204:
+            response.read()
+            return Outcome(batch.rows, 0)
+        said = response.json()
+        if response.status not in (400, 422):
+            raise response.error(said)
+        if path == _BLOCKS and said["error"].startswith("invalid encoding"):
+            self._sends_blocks = False
+            return self._post(batch)
+        listed = sorted(said.get("data") or said.get("lines") or [], key=lambda line: line["line_number"])
+        if not listed or said["accepted"] + said["rejected"] < batch.rows:
+            raise _rejection(response.reason, said["error"]) if response.reason else response.error(said)
+        return Outcome(said["accepted"], said["rejected"], None, [
+            (line["line_number"], _rejection(line["reason"], line["error_message"])) for line in listed], listed[0])
+
     def _send(self, batch: _Batch) -> Outcome:
-        settings, body, rows = self.nodes.settings, b"".join(batch.lines), len(batch.lines)
-        path = f"{batch.path}&db={urllib.parse.quote(settings.database, safe='')}"
+        settings, rows = self.nodes.settings, batch.rows
         # A slow link is no failure, so the time in the queue counts only if it was spent waiting for an outage to end.
         deadline = (batch.since if batch.since < self._outage else time.monotonic()) + settings.timeout_s
         if time.monotonic() >= deadline:
             raise make("unavailable", "the rows were not sent, because no node has acknowledged the earlier ones")
-
-        def post() -> Outcome:
-            response = self.nodes.post(path, body, {"Content-Type": "text/plain"},
-                                       settings.timeout_s / min(len(settings.nodes), 3))
-            if response.status == 204:
-                response.read()
-                return Outcome(rows, 0)
-            said = response.json()
-            if response.status not in (400, 422):
-                raise response.error(said)
-            listed = sorted(said.get("data") or said.get("lines") or [], key=lambda line: line["line_number"])
-            if not listed or said["accepted"] + said["rejected"] < rows:
-                raise _rejection(response.reason, said["error"]) if response.reason else response.error(said)
-            return Outcome(said["accepted"], said["rejected"], None, [
-                (line["line_number"], _rejection(line["reason"], line["error_message"])) for line in listed], listed[0])
-
         try:
-            return self.nodes.retry(post, deadline, self._note_silence)
+            return self.nodes.retry(lambda: self._post(batch), deadline, self._note_silence)
         except Failure as failure:
             self._outage = time.monotonic()
             if failure.was_sent:

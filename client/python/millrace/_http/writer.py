@@ -13,13 +13,11 @@ from .._errors import Error, InvalidError, TooOldError, TypeConflictError, make
 from .._values import clock_is_in_1970
 from . import lines
 from .nodes import Nodes
-from .sender import BARE_LINES, BATCH_BYTES, EXTENDED, LINES, PLAIN, Outcome, Sender
+from .sender import BARE_LINES, BATCH_BYTES, EXTENDED, LINES, Outcome, Sender
 
 Value = tuple[str, str, Any]  # The name of a field, a type, and a value of it.
 
-_CACHED_MAX = 4096  # For heads, names, and tables with known types.
-_head = functools.lru_cache(_CACHED_MAX)(lines.head)
-_name = functools.lru_cache(_CACHED_MAX)(lines.name)
+_head = functools.lru_cache(lines.CACHED_MAX)(lines.head)
 
 
 def _typed(name: str, value: Any) -> Value:
@@ -44,7 +42,7 @@ class Writer:
         self._types: dict[str, dict[str, str]] = {}
 
     def types(self, table: str) -> dict[str, str]:
-        if self.sender.has_conflict or (table not in self._types and len(self._types) >= _CACHED_MAX):
+        if self.sender.has_conflict or (table not in self._types and len(self._types) >= lines.CACHED_MAX):
             self.forget_types()
         return self._types.setdefault(table, {})
 
@@ -68,16 +66,14 @@ class Writer:
             raise make("limit", f"the row exceeds the limit of {lines.TAGS_MAX} tags")
         self.write_row(table, _head(table, tuple(tags)), [_typed(*field) for field in fields], time_ns)
 
-    def write_row(self, table: str, head: lines.Text, row: list[Value], time_ns: int) -> None:
+    def write_row(self, table: str, head: bytes, row: list[Value], time_ns: int) -> None:
         types, learned = self.types(table), set()
+        line = lines.line(head, [next(lines.cells(name, kind, [value])) for name, kind, value in row], time_ns)
         while True:
             values = [_converted(value, types) for value in row]
-            cells = [lines.cells(_name(name, "field"), kind, [value]) for name, kind, value in row]
-            line = b"%b %b %d\n" % (head.data, b"".join(cell[0] for cell, _ in cells)[1:], time_ns)
-            path = EXTENDED if head.is_extended or any(is_extended for _, is_extended in cells) else PLAIN
             if all(types.get(name) == kind for name, kind, _ in values):
-                return self.sender.add([line], path)
-            outcome = self.sender.exchange([line], path)
+                return self.sender.add([line])
+            outcome = self.sender.exchange([line], EXTENDED)
             error = outcome.error or (outcome.lines[0][1] if outcome.failed else None)
             if not isinstance(error, TypeConflictError):
                 break
