@@ -2,8 +2,10 @@
 
 #include <stdlib.h>
 
+#include "storage/base/integers.h"
 #include "storage/catalog/catalog_match.h"
 #include "storage/catalog/catalog_tags.h"
+#include "storage/catalog/young_index.h"
 #include "storage/query/query_keys.h"
 #include "storage/scan/scan_match.h"
 #include "storage/store_damage.h"
@@ -22,22 +24,21 @@ bool store_match_tags(const struct catalog_view *view, uint32_t id, const struct
 }
 
 /* An error counts as a match, so that a scan reports it. */
-static bool run_may_match(const struct catalog_run *run, uint32_t table, const struct query *query)
+static bool run_may_match(const struct catalog_run *run, uint32_t table, const struct query *query,
+                          bool compares)
 {
     struct label_match *conditions = NULL;
     bool found = label_match_new(query->where, query->where_count, &conditions) != ERR_OK ||
-                 !catalog_match_is_empty(run, table, conditions);
+                 !catalog_match_is_empty(run, table, conditions, compares);
 
     label_match_free(conditions);
     return found;
 }
 
 static bool keys_may_match(const struct catalog_view *view, const struct catalog_part *part,
-                           uint32_t size, uint32_t table, const struct query *query)
+                           uint32_t first, uint32_t end, uint32_t table, const struct query *query)
 {
-    if (size > STORE_MATCH_YOUNG_MAX)
-        return true;
-    for (uint32_t slot = 0; slot < size; slot++) {
+    for (uint32_t slot = first; slot < end; slot++) {
         uint32_t id = catalog_part_id(part, slot);
 
         if ((table == CATALOG_NONE || catalog_view_table(view, id) == table) &&
@@ -47,14 +48,33 @@ static bool keys_may_match(const struct catalog_view *view, const struct catalog
     return false;
 }
 
+static bool young_may_match(const struct catalog_view *view, const struct catalog_part *part,
+                            uint32_t size, uint32_t table, const struct query *query)
+{
+    struct young_index_search search = {query, size, STORE_MATCH_YOUNG_MAX, STORE_MATCH_YOUNG_MAX,
+                                        &(struct scan_limits){0}};
+    struct bytes list;
+    const uint32_t *firsts;
+    bool found = false;
+
+    if (young_index_find(part->young, &search, &list) != ERR_OK)
+        return size > STORE_MATCH_YOUNG_MAX || keys_may_match(view, part, 0, size, table, query);
+    firsts = (const void *)list.data;
+    for (size_t i = 0; i < list.size / sizeof *firsts && !found; i++)
+        found = keys_may_match(view, part, firsts[i], min_u32(firsts[i] + YOUNG_INDEX_GROUP, size),
+                               table, query);
+    bytes_fini(&list);
+    return found;
+}
+
 /* A query for several tables is taken to be for all tables of the shard. */
 static bool may_match(const struct catalog_view *view, const struct query *query)
 {
     uint32_t count = 0, table = CATALOG_NONE;
     const struct catalog_part *parts = catalog_view_parts(view, &count);
+    bool compares = (uint64_t)view->series * query->where_count <= STORE_MATCH_CHECKS_MAX;
 
-    if ((uint64_t)view->series * (query->where_count > 0 ? query->where_count : 1) >
-        STORE_MATCH_CHECKS_MAX)
+    if (view->tables > STORE_MATCH_CHECKS_MAX)
         return true;
     if (query->about == QUERY_ROWS && query->tables.names.size == 0 &&
         !scan_match_table(view, query, &table))
@@ -63,9 +83,9 @@ static bool may_match(const struct catalog_view *view, const struct query *query
         return true;
     while (count-- > 0) {
         if (parts[count].run != NULL
-                ? run_may_match(parts[count].run, table, query)
-                : keys_may_match(view, &parts[count], catalog_view_part_size(view, count), table,
-                                 query))
+                ? run_may_match(parts[count].run, table, query, compares)
+                : young_may_match(view, &parts[count], catalog_view_part_size(view, count), table,
+                                  query))
             return true;
     }
     return false;

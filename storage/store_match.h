@@ -4,8 +4,8 @@
  * Every query goes to all shards, but a panel of one sensor finds its series in only one of them.
  * The others can respond at once, without a snapshot and without opening a segment.
  *
- * LIMITS   The search takes no lock and reads only the catalog, as the admission of writes does. It
- *          gives up on catalogs that it could not search in about 0.1 ms.
+ * LIMITS   The search waits for no lock and reads only the catalog, as the admission of writes does.
+ *          It gives up where it would take more than about 0.1 ms.
  * Thread   The worker's.
  */
 #ifndef STORAGE_STORE_MATCH_H
@@ -17,8 +17,8 @@
 #include "storage/store.h"
 
 enum {
-    STORE_MATCH_YOUNG_MAX = 1024,    /* The most unsealed series, whose keys have to be parsed. */
-    STORE_MATCH_CHECKS_MAX = 1 << 15 /* The most series in the shard, times the conditions. */
+    STORE_MATCH_YOUNG_MAX = 1024,    /* The most keys of unsealed series that are parsed. */
+    STORE_MATCH_CHECKS_MAX = 1 << 15 /* The most series that are compared, times the conditions. */
 };
 
 /** Whether a query for rows, aggregates or matching tables is certain to match no series. False

@@ -6,8 +6,8 @@
  *
  * Each value is looked at once, and not for each series. Series are compared as packed numbers.
  * That takes about a nanosecond a series and condition, and less where groups are skipped. A narrow
- * range of values visits only its own series (catalog_ranks.h), and a value that the run lacks
- * visits none.
+ * range of values visits only its own series (catalog_ranks.h), and so does a single value of a tag
+ * that is often searched. A value that the run lacks visits none.
  *
  * Thread   The scan's.
  */
@@ -32,8 +32,8 @@ MUST_CHECK enum err catalog_match(const struct catalog_run *run, uint32_t table,
                                   const struct scan_limits *limits, uint64_t *ret_masks);
 
 /** Whether catalog_match() would succeed for all conditions, and find no series. This stops at the
- * first series that it finds. */
+ * first series that it finds. Unless it `compares` series, it notices only missing values. */
 bool catalog_match_is_empty(const struct catalog_run *run, uint32_t table,
-                            struct label_match *match);
+                            struct label_match *match, bool compares);
 
 #endif

@@ -73,6 +73,7 @@ struct catalog_run_name {
     struct catalog_values values;
     /* Whether escapes keep the order of the values, as scan_series.c finds out; 0 until then. */
     atomic_uchar text_order;
+    atomic_uint passes; /* How often all series were compared to find one value. */
     _Atomic(struct catalog_ranks *) ranks; /* Owned. NULL until catalog_ranks.h needs them. */
 };
 

@@ -8,6 +8,7 @@
 #include "storage/base/check.h"
 #include "storage/base/key_index.h"
 #include "storage/base/varint.h"
+#include "storage/catalog/young_index.h"
 
 enum {
     PARTS = 256,            /* Hash tables that the index consists of. */
@@ -33,6 +34,7 @@ struct catalog_young {
     /* Chunks that are allocated. They stay when keys are taken back. */
     uint32_t slot_chunks, key_chunks;
     struct key_index parts[PARTS];
+    struct young_index tags;
     /* Only the entries of allocated chunks are initialized. */
     uint64_t *slots[SLOTS_CHUNKS];
     uint8_t *keys[KEYS_CHUNKS];
@@ -69,6 +71,7 @@ void catalog_young_unref(struct catalog_young *young)
         free(young->keys[i]);
     for (size_t i = 0; i < PARTS; i++)
         key_index_fini(&young->parts[i]);
+    young_index_fini(&young->tags);
     free(young);
 }
 
@@ -79,7 +82,12 @@ uint32_t catalog_young_count(const struct catalog_young *young)
 
 uint64_t catalog_young_bytes(const struct catalog_young *young)
 {
-    return young->end + (uint64_t)young->count * SERIES_BYTES;
+    return young->end + (uint64_t)young->count * SERIES_BYTES + young_index_bytes(&young->tags);
+}
+
+struct young_index *catalog_young_index(struct catalog_young *young)
+{
+    return &young->tags;
 }
 
 /* ---- Slots and keys ------------------------------------------------------------------------ */

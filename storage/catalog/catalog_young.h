@@ -24,6 +24,7 @@
 #include "storage/base/types.h"
 
 struct catalog_young;
+struct young_index;
 
 enum { CATALOG_CHUNK = 1 << 20 }; /* Bytes of a chunk of keys. */
 
@@ -34,7 +35,7 @@ struct catalog_young *catalog_young_ref(struct catalog_young *young);
 void catalog_young_unref(struct catalog_young *young); /* NULL is allowed. */
 
 uint32_t catalog_young_count(const struct catalog_young *young);
-/** Memory of its series, at most. For the worker. */
+/** Memory of its series and of the index of their tags, at most. For the worker. */
 uint64_t catalog_young_bytes(const struct catalog_young *young);
 
 /** The number of a key, or CATALOG_YOUNG_NONE. `hash` is key_hash() of it. */
@@ -56,5 +57,7 @@ uint32_t catalog_young_table(const struct catalog_young *young, uint32_t number)
 /** The first series of a table from `number` to before `end`; `end` if there is none. */
 uint32_t catalog_young_next_of(const struct catalog_young *young, uint32_t table, uint32_t number,
                                uint32_t end);
+/** The index of its tags (young_index.h). Borrowed. */
+struct young_index *catalog_young_index(struct catalog_young *young);
 
 #endif

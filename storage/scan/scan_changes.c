@@ -17,6 +17,10 @@ enum {
     /* Up to this many IDs are handled one by one. For more, ranges and the catalog's posting lists
      * are cheaper. */
     SINGLE_IDS_MAX = 16384,
+    /* Comparing one key takes as long as a search of the catalog takes for about so many of its
+     * series, with the postings of conditions and without. */
+    POSTED_PER_KEY = 1024,
+    PASSED_PER_KEY = 64,
 };
 
 /* ---- Tables -------------------------------------------------------------------------------- */
@@ -220,8 +224,32 @@ static void add_range(const struct catalog_view *view, uint32_t id_min, uint32_t
             first + (uint64_t)scan_match_span(view, id_min, min_u32(id_max, view->count - 1)));
 }
 
-static void add_head_series(const struct snapshot *snapshot, uint32_t table,
-                            roaring_bitmap_t *series)
+static bool block_may_match(const struct head_block *block, const struct query *query,
+                            uint32_t table)
+{
+    return (block->table_bits & head_bit(table)) != 0 && block->rows > 0 &&
+           block->time_max_ns >= query->from_ns && block->time_min_ns <= query->to_ns;
+}
+
+/* About how many series the sources have, if each counts once for each source. */
+static uint64_t count_changed(const struct snapshot *snapshot, const struct query *query,
+                              uint32_t table)
+{
+    uint64_t count = 0;
+
+    for (uint32_t i = 0; i < snapshot->source_count; i++)
+        count += snapshot->sources[i].series_max - snapshot->sources[i].series_min + UINT64_C(1);
+    for (uint32_t i = 0; i < snapshot->head.count; i++) {
+        const struct head_block *block = &snapshot->head.blocks[i];
+
+        if (block_may_match(block, query, table))
+            count += min_u32(block->rows, block->series_max - block->series_min + 1);
+    }
+    return count;
+}
+
+static void add_head_series(const struct snapshot *snapshot, const struct query *query,
+                            uint32_t table, roaring_bitmap_t *series)
 {
     const struct head_view *head = &snapshot->head;
     uint32_t singles_left = SINGLE_IDS_MAX;
@@ -231,7 +259,7 @@ static void add_head_series(const struct snapshot *snapshot, uint32_t table,
         struct block_view view;
         uint32_t places;
 
-        if ((block->table_bits & head_bit(table)) == 0)
+        if (!block_may_match(block, query, table))
             continue;
         view = block_view_again(block->entry->bytes + sizeof(struct entry_header), block->size);
         places = view.header.known + view.header.fresh;
@@ -285,20 +313,19 @@ static enum err match_many(const struct snapshot *snapshot, const struct query *
     return ERR_OK;
 }
 
-enum err scan_changes_match(const struct snapshot *snapshot, const struct query *query,
-                            const struct scan_limits *limits, struct scan_match *ret_match)
+static enum err match_changed(const struct snapshot *snapshot, const struct query *query,
+                              uint32_t table, const struct scan_limits *limits,
+                              struct scan_match *ret_match)
 {
     const struct catalog_view *view = snapshot->series;
     roaring_bitmap_t *series = roaring_bitmap_create();
-    uint32_t table = CATALOG_NONE;
     enum err err;
 
     if (series == NULL)
         return err_set(ERR_NO_MEMORY, "scan: no memory for a set of series");
     for (uint32_t i = 0; i < snapshot->source_count; i++)
         add_range(view, snapshot->sources[i].series_min, snapshot->sources[i].series_max, series);
-    if (scan_match_table(view, query, &table))
-        add_head_series(snapshot, table, series);
+    add_head_series(snapshot, query, table, series);
     roaring_bitmap_remove_range(series, 0, catalog_view_seek(view, query->page.series_first));
     if (query->page.series_last < view->count)
         roaring_bitmap_remove_range(series, catalog_view_seek(view, query->page.series_last + 1),
@@ -309,4 +336,19 @@ enum err scan_changes_match(const struct snapshot *snapshot, const struct query 
         err = match_many(snapshot, query, limits, series, ret_match);
     roaring_bitmap_free(series);
     return err;
+}
+
+enum err scan_changes_match(const struct snapshot *snapshot, const struct query *query,
+                            const struct scan_limits *limits, struct scan_match *ret_match)
+{
+    const struct catalog_view *view = snapshot->series;
+    uint32_t table = CATALOG_NONE;
+    uint64_t changed =
+        scan_match_table(view, query, &table) ? count_changed(snapshot, query, table) : 0;
+    enum err err = ERR_END;
+
+    if (changed > view->series / (query->where_count > 0 ? POSTED_PER_KEY : PASSED_PER_KEY))
+        err = scan_match_find_few(view, query, (uint32_t)min_u64(changed, SINGLE_IDS_MAX), limits,
+                                  ret_match);
+    return err == ERR_END ? match_changed(snapshot, query, table, limits, ret_match) : err;
 }

@@ -3,8 +3,8 @@
  * changes.
  *
  * store_snapshot() has selected the sources by their log indexes. A reader that keeps up polls
- * several times a second, so the cost here must depend on those sources, and not on the size of the
- * catalog.
+ * several times a second, so the cost here must not depend on the size of the catalog. It follows
+ * either the series of those sources or those that the reader selects, whichever are fewer.
  *
  * Thread   The scan's.
  */
@@ -26,7 +26,7 @@ MUST_CHECK enum err scan_changes_tables(const struct snapshot *snapshot, const s
                                         const struct scan_limits *limits, scan_batch_cb batch,
                                         void *arg);
 
-/** As scan_match_find(), but omit the series that no source of the loaded snapshot can have. */
+/** As scan_match_find(), but it may omit series that have no row in the loaded snapshot. */
 MUST_CHECK enum err scan_changes_match(const struct snapshot *snapshot, const struct query *query,
                                        const struct scan_limits *limits,
                                        struct scan_match *ret_match);

@@ -11,6 +11,7 @@
 #include "storage/catalog/catalog_tags.h"
 #include "storage/catalog/catalog_young.h"
 #include "storage/catalog/label_index.h"
+#include "storage/catalog/young_index.h"
 #include "storage/scan/scan_filter.h"
 
 enum { NARROW_SERIES = 4096 };   /* Looking at so many takes about half a millisecond. */
@@ -26,6 +27,7 @@ struct finder {
     struct scan_match match;
     uint32_t capacity;
     uint32_t tried; /* How many keys were compared with the conditions. */
+    uint32_t most;  /* It ends with ERR_END rather than find or try more series; 0: never. */
 };
 
 /* The slots of a part that are searched, without `end`. */
@@ -33,12 +35,19 @@ struct slots {
     uint32_t first, end;
 };
 
+static bool exceeds_most(const struct finder *finder, uint64_t count)
+{
+    return finder->most != 0 && count > finder->most;
+}
+
 /* Make room for `more` ids. */
 static enum err reserve(struct finder *finder, uint32_t more)
 {
     uint64_t capacity = finder->capacity;
     uint32_t *ids;
 
+    if (exceeds_most(finder, (uint64_t)finder->match.count + more))
+        return ERR_END;
     if (more <= finder->capacity - finder->match.count)
         return ERR_OK;
     while (capacity < (uint64_t)finder->match.count + more)
@@ -191,6 +200,8 @@ static enum err find_in_run(struct finder *finder, const struct catalog_part *pa
 
     if (searched == 0)
         return ERR_OK;
+    if (count == 0 && exceeds_most(finder, min_u32(searched, slots.end - slots.first)))
+        return ERR_END;
     if (count == 0 && searched == run->header.count)
         return take_slots(finder, part, slots);
     if (count == 0)
@@ -245,20 +256,43 @@ static enum err try_series(struct finder *finder, uint32_t id)
     return err;
 }
 
-static enum err find_in_young(struct finder *finder, const struct catalog_part *part,
-                              struct slots slots)
+static enum err try_slots(struct finder *finder, const struct catalog_part *part,
+                          struct slots slots)
 {
     enum err err = ERR_OK;
 
-    if (finder->tables == NULL && finder->view->tables == 1 &&
-        label_match_count(finder->conditions) == 0 && catalog_view_pending(finder->view) == 0)
-        return take_slots(finder, part, slots);
     for (uint32_t slot = slots.first; slot < slots.end && err == ERR_OK; slot++) {
         if (finder->tables == NULL)
             slot = catalog_young_next_of(part->young, finder->match.table, slot, slots.end);
         if (slot < slots.end && is_searched(finder, catalog_young_table(part->young, slot)))
-            err = try_series(finder, catalog_part_id(part, slot));
+            err = exceeds_most(finder, finder->tried + UINT64_C(1))
+                      ? ERR_END
+                      : try_series(finder, catalog_part_id(part, slot));
     }
+    return err;
+}
+
+static enum err find_in_young(struct finder *finder, const struct query *query,
+                              const struct catalog_part *part, struct slots slots)
+{
+    struct young_index_search search = {query, slots.end, UINT32_MAX, slots.end - slots.first,
+                                        finder->limits};
+    struct bytes list;
+    const uint32_t *firsts;
+    enum err err;
+
+    if (finder->tables == NULL && finder->view->tables == 1 && query->where_count == 0 &&
+        catalog_view_pending(finder->view) == 0)
+        return take_slots(finder, part, slots);
+    err = young_index_find(part->young, &search, &list);
+    if (err != ERR_OK)
+        return err == ERR_END ? try_slots(finder, part, slots) : err;
+    firsts = (const void *)list.data;
+    for (size_t i = 0; i < list.size / sizeof *firsts && err == ERR_OK; i++)
+        err = try_slots(finder, part,
+                        (struct slots){max_u32(firsts[i], slots.first),
+                                       min_u32(firsts[i] + YOUNG_INDEX_GROUP, slots.end)});
+    bytes_fini(&list);
     return err;
 }
 
@@ -287,7 +321,7 @@ static enum err find(struct finder *finder, const struct query *query)
         if (slots.first >= slots.end)
             continue;
         err = parts[i].run != NULL ? find_in_run(finder, &parts[i], slots)
-                                   : find_in_young(finder, &parts[i], slots);
+                                   : find_in_young(finder, query, &parts[i], slots);
     }
     label_match_free(finder->conditions);
     return err;
@@ -396,7 +430,15 @@ static enum err take_known(struct finder *finder, const struct query_tables *kno
 enum err scan_match_find(const struct catalog_view *view, const struct query *query,
                          const struct scan_limits *limits, struct scan_match *ret_match)
 {
-    struct finder finder = {.view = view, .limits = limits, .match = {.table = CATALOG_NONE}};
+    return scan_match_find_few(view, query, 0, limits, ret_match);
+}
+
+enum err scan_match_find_few(const struct catalog_view *view, const struct query *query,
+                             uint32_t most, const struct scan_limits *limits,
+                             struct scan_match *ret_match)
+{
+    struct finder finder = {
+        .view = view, .limits = limits, .match = {.table = CATALOG_NONE}, .most = most};
     enum err err = scan_check(limits);
 
     if (err == ERR_OK && query == NULL)

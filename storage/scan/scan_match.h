@@ -29,6 +29,11 @@ struct scan_match {
  */
 MUST_CHECK enum err scan_match_find(const struct catalog_view *view, const struct query *query,
                                     const struct scan_limits *limits, struct scan_match *ret_match);
+/** The same, but give up with ERR_END if more than `most` series match, or if more keys than that
+ * would have to be compared. 0 means no limit. */
+MUST_CHECK enum err scan_match_find_few(const struct catalog_view *view, const struct query *query,
+                                        uint32_t most, const struct scan_limits *limits,
+                                        struct scan_match *ret_match);
 /** The match that scan_match_find() returns for a query whose series are known. It borrows `ids`,
  * so take them out before scan_match_fini(). The errors are those of scan_filter_new(). */
 MUST_CHECK enum err scan_match_borrow(const struct query *query, const struct scan_limits *limits,

@@ -11,6 +11,7 @@
 #include "storage/catalog/catalog_ranks.h"
 #include "storage/catalog/label_index.h"
 #include "storage/query/query.h"
+#include "storage/scan/scan_match.h"
 #include "tests/support/threads.h"
 
 enum { SERIES = 1000, PARTS = 10, PART_SERIES = SERIES / PARTS, TURNS = 500 };
@@ -66,6 +67,23 @@ static void find_ranks(uint32_t number)
     }
 }
 
+/* Later pages have more series, so the index of the young part grows while it is searched. */
+static void find_young(uint32_t number)
+{
+    for (uint32_t id = number; id < SERIES; id++) {
+        char host[16];
+        struct query query = {"d", "t", .where = {{"host", host, QUERY_EQUAL}}, .where_count = 1,
+                              .page = {.on = true, .series_last = id}};
+        struct scan_match match;
+
+        (void)snprintf(host, sizeof host, "h%03u", id);
+        CHECK(scan_match_find(&view, &query, &limits, &match) == ERR_OK);
+        CHECK(match.count == 1);
+        CHECK(match.ids[0] == id);
+        scan_match_fini(&match);
+    }
+}
+
 static void sort_series(uint32_t number)
 {
     static const struct query query;
@@ -100,6 +118,7 @@ int main(void)
     CHECK(label_index_new(1600, &postings) == ERR_OK);
     threads_run(match_tags);
     threads_run(find_ranks);
+    threads_run(find_young);
     threads_run(sort_series);
     label_index_free(postings);
     catalog_run_unref(run);

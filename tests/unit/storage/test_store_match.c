@@ -2,6 +2,7 @@
 #include <stdio.h>
 
 #include "storage/query/query_keys.h"
+#include "storage/scan/scan_match.h"
 #include "storage/store_damage.h"
 #include "storage/store_match.h"
 #include "tests/support/store_rig.h"
@@ -117,19 +118,38 @@ Test(store_match, leaves_other_kinds_of_queries_to_a_scan)
     cr_assert_not(store_match_is_empty(replica.store, &query));
 }
 
-Test(store_match, gives_up_on_a_large_catalog)
+Test(store_match, leaves_many_new_series_to_a_scan_and_then_uses_its_index)
 {
     struct query query = query_of("cpu", "host", "none");
+    struct snapshot *snapshot;
+    struct scan_match match;
 
-    add_hosts(0, STORE_MATCH_YOUNG_MAX);
-    cr_assert(store_match_is_empty(replica.store, &query));
-    add_hosts(STORE_MATCH_YOUNG_MAX, 1);
+    add_hosts(0, STORE_MATCH_YOUNG_MAX + 1);
     cr_assert_not(store_match_is_empty(replica.store, &query));
-    seal();
+    snapshot = store_snapshot(replica.store, &query);
+    cr_assert_eq(scan_match_find(snapshot->series, &query, &(struct scan_limits){0}, &match),
+                 ERR_OK);
+    scan_match_fini(&match);
+    snapshot_free(snapshot);
     cr_assert(store_match_is_empty(replica.store, &query));
-    while (query.where_count * (STORE_MATCH_YOUNG_MAX + 1) <= STORE_MATCH_CHECKS_MAX)
+    cr_assert_not(is_empty("cpu", "host", "h700"));
+    add_series("cpu", "none");
+    cr_assert_not(store_match_is_empty(replica.store, &query));
+}
+
+Test(store_match, compares_no_series_of_a_large_catalog)
+{
+    struct query query = query_of("cpu", "host", "h1");
+
+    add_hosts(0, STORE_MATCH_CHECKS_MAX / QUERY_TAGS_MAX + 1);
+    seal();
+    query.where[query.where_count++] = (struct query_match){"host", "h2", QUERY_EQUAL};
+    cr_assert(store_match_is_empty(replica.store, &query));
+    while (query.where_count < QUERY_TAGS_MAX)
         query.where[query.where_count++] = query.where[0];
     cr_assert_not(store_match_is_empty(replica.store, &query));
+    query.where[5].value = "none";
+    cr_assert(store_match_is_empty(replica.store, &query), "no series has that value");
 }
 
 Test(store_match, does_not_trust_a_corrupt_catalog)

@@ -42,7 +42,7 @@ static bool is_empty(const struct catalog_view *view, uint32_t table, const stru
     bool empty;
 
     cr_assert_eq(label_match_new(query->where, query->where_count, &conditions), ERR_OK);
-    empty = catalog_match_is_empty(catalog_view_parts(view, &count)->run, table, conditions);
+    empty = catalog_match_is_empty(catalog_view_parts(view, &count)->run, table, conditions, true);
     label_match_free(conditions);
     return empty;
 }

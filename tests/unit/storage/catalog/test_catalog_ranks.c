@@ -100,6 +100,21 @@ Test(catalog_ranks, a_part_visits_only_its_own_series_and_their_chunks)
     }
 }
 
+Test(catalog_ranks, many_searches_for_single_values_stop_comparing_all_series)
+{
+    for (uint32_t host = 0; host < 3 * CATALOG_RANKS_PASSES; host++) {
+        struct query query = {"db", "t", .where = {{"host", hosts[host], QUERY_EQUAL}},
+                              .where_count = 1};
+        struct scan_match match;
+
+        cr_assert_eq(scan_match_find(snapshot->series, &query, &limits, &match), ERR_OK);
+        cr_assert_eq(match.count, host % 5 != 4);
+        cr_assert(match.count == 0 || match.ids[0] * STRIDE % SERIES == host);
+        cr_assert_eq(atomic_load(&run->names[0].ranks) != NULL, host >= CATALOG_RANKS_PASSES);
+        scan_match_fini(&match);
+    }
+}
+
 Test(catalog_ranks, a_page_of_values_searches_only_the_next_series)
 {
     struct query query = {

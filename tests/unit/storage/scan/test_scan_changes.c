@@ -192,6 +192,36 @@ Test(scan_changes, finds_the_series_of_a_block_that_is_too_large_to_list)
     free(values);
 }
 
+/* Listing the series of the new blocks would omit the one that has no new row. */
+Test(scan_changes, a_reader_of_one_series_does_not_list_all_that_have_changed)
+{
+    for (int sealed = 0; sealed < 2; sealed++) {
+        struct query query;
+        struct snapshot *snapshot;
+        struct scan_match match;
+
+        write_one("a", "quiet", 1);
+        if (sealed)
+            cr_assert_eq(store_rig_seal(&rigs[0]), ERR_OK);
+        query = changes("a", rigs[0].log_count, 0);
+        for (int i = 0; i < 100; i++) {
+            char host[8];
+
+            (void)snprintf(host, sizeof host, "%d", i);
+            write_one("a", host, 2);
+        }
+        query.where[query.where_count++] = (struct query_match){"host", "quiet", QUERY_EQUAL};
+        snapshot = store_snapshot(rigs[0].store, &query);
+        cr_assert_eq(scan_changes_match(snapshot, &query, &roomy, &match), ERR_OK);
+        cr_assert(match.count == 1 && match.ids[0] == 0);
+        scan_match_fini(&match);
+        snapshot_free(snapshot);
+        cr_assert_eq(rows_of(query), 0);
+        query.where[0].value = "70";
+        cr_assert_eq(rows_of(query), 1);
+    }
+}
+
 Test(scan_changes, bypasses_the_cache_of_last_values)
 {
     struct query query = changes("a", 1, 0);
