@@ -15,6 +15,8 @@
 enum { STEP_MS = 2 };
 enum { WIDENING = 32 }; /* Each further search for checkpoints covers so many times as much. */
 enum { ALARM_STORE_MS = 60 * 1000 }; /* How often an alarm stores alerts that have not changed. */
+/* The steps of an alarm are brief while its state and all that it has read are within these. */
+enum { BRIEF_STATE_BYTES = 4096, BRIEF_ROWS = 256 };
 enum phase {
     STARTING,
     RESTORING,
@@ -40,6 +42,9 @@ struct rule_job {
     uint32_t labeled;              /* Series of its result. */
     struct alarm_restore *restore; /* Owned. An alarm has these two in place of `eval`. */
     struct alarm_scan *scan;
+    uint64_t rows;                     /* How many the shards have sent before the last step. */
+    const struct job_request *awaited; /* Borrowed from `scan`: the requests of the last step. */
+    uint32_t awaited_count;
     struct rule_queries queries;
     struct rule_labeling labeling;
     struct promql_notes warnings;
@@ -105,6 +110,7 @@ static void end_query(struct rule_job *self, struct job_env *env)
     alarm_scan_free(self->scan, env);
     self->restore = NULL;
     self->scan = NULL;
+    self->awaited_count = 0;
     rule_queries_fini(&self->queries, env);
     promql_eval_free(self->eval, env);
     self->eval = NULL;
@@ -445,13 +451,36 @@ static enum err decide_alarm(struct rule_job *self, struct job_env *env, enum jo
                     changes.must_store || (changes.active > 0 && is_store_due(self)), next);
 }
 
+static uint64_t count_rows(const struct rule_job *self)
+{
+    uint64_t rows = self->rows;
+
+    for (uint32_t i = 0; i < self->awaited_count; i++)
+        rows += self->awaited[i].columns.rows;
+    return rows;
+}
+
+/* Most alarms watch a few series, and switching threads would take longer than their steps. */
+static bool is_brief(const struct job *job)
+{
+    const struct rule_job *self = (const struct rule_job *)job;
+
+    return rule_set_is_alarm(self->rule) && !self->request.restores &&
+           self->state.size + self->rule->alarm.dismissed.size <= BRIEF_STATE_BYTES &&
+           count_rows(self) <= BRIEF_ROWS;
+}
+
 static enum err step_alarm(struct rule_job *self, struct job_env *env, enum job_next *next)
 {
-    enum err err = self->phase == EVALUATING
-                       ? alarm_scan_step(self->scan, env, next)
-                       : alarm_state_restore_step(self->restore, env, &self->outcome.now_ms,
-                                                  &self->result, next);
+    enum err err;
 
+    self->rows = count_rows(self);
+    err = self->phase == EVALUATING
+              ? alarm_scan_step(self->scan, env, next)
+              : alarm_state_restore_step(self->restore, env, &self->outcome.now_ms, &self->result,
+                                         next);
+    self->awaited = env->requests;
+    self->awaited_count = err == ERR_OK && *next == JOB_REQUEST ? env->request_count : 0;
     if (err == ERR_OK)
         err = check_size(self, &self->result);
     if (err != ERR_OK || *next != JOB_DONE)
@@ -597,7 +626,7 @@ enum err rule_job_new(const struct rule_request *request, struct job **ret_job)
         free(self);
         return err_set(ERR_NO_MEMORY, "no memory to evaluate a rule");
     }
-    self->job = (struct job){.step = step, .free = free_job, .fail = fail};
+    self->job = (struct job){.step = step, .free = free_job, .fail = fail, .is_brief = is_brief};
     self->request = *request;
     self->request.set = rule_set_ref(set);
     self->rule = &set->rules[request->rule];

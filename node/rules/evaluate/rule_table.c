@@ -66,6 +66,7 @@ static void carry_over(struct rule_table *old, struct rule_table *table)
             old->set->groups[from].interval_ms != group->interval_ms)
             continue;
         table->groups[to].slot_ms = old->groups[from].slot_ms;
+        table->groups[to].next_ms = old->groups[from].next_ms;
         table->groups[to].duration_ns = old->groups[from].duration_ns;
     }
     for (uint32_t to = 0; to < table->set->rule_count; to++) {
@@ -208,6 +209,7 @@ static void wake_group(struct rule_table *table, uint32_t at, int64_t now_ms)
     if (run->slot_ms != 0 && slot_ms - run->slot_ms > group->interval_ms)
         table->missed += (uint64_t)((slot_ms - run->slot_ms) / group->interval_ms - 1);
     run->slot_ms = slot_ms;
+    run->next_ms = slot_ms + group->interval_ms;
     run->woken_ms = now_ms;
     run->left = group->count;
     run->retries = 0;
@@ -260,7 +262,8 @@ bool rule_table_choose(struct rule_table *table, int64_t now_ms, struct rule_req
     for (uint32_t i = 0; i < table->set->group_count; i++) {
         struct rule_group_run *each = &table->groups[i];
 
-        if (each->is_running)
+        if (each->is_running ||
+            (each->left == 0 && now_ms >= each->slot_ms && now_ms < each->next_ms))
             continue;
         wake_group(table, i, now_ms);
         if (can_start(table, i, now_ms) && (best == NULL || each->turn < best->turn)) {

@@ -69,6 +69,7 @@ struct rule_run {
 
 struct rule_group_run {
     int64_t slot_ms;         /* The time of the current or last evaluation; 0: there was none. */
+    int64_t next_ms;         /* The time of the one after it, or 0. */
     int64_t woken_ms;        /* When it began. */
     uint32_t left;           /* Rules that this evaluation has yet to run. */
     uint32_t retries;        /* The retries in this evaluation. */
