@@ -1,6 +1,5 @@
 #include "client/cli/rewrite/rewrite_page.h"
 
-#include <ctype.h>
 #include <stdlib.h>
 
 #include "client/cli/output/cli_print.h"
@@ -12,8 +11,7 @@
 #include "storage/text/quote.h"
 
 enum {
-    /* The tags of one lookup. Escaped, they stay below QUERY_PATTERN_MAX. */
-    GROUP_KEY_BYTES = QUERY_PATTERN_MAX / 5,
+    GROUP_RUNS_MAX = 8192, /* The runs of one lookup. */
     PAGE_BYTES = 4 << 20,
     SMALL_PAGE_BYTES = 1024, /* For tests. */
 };
@@ -408,7 +406,7 @@ struct page_lookup {
     struct query_match where[QUERY_TAGS_MAX];
     struct bytes values[QUERY_TAGS_MAX]; /* The texts of `where`. */
     const char *fields[REWRITE_FIELDS_MAX];
-    struct slice texts[GROUP_KEY_BYTES];
+    struct slice texts[GROUP_RUNS_MAX];
     /* The pairs of fields of `page` and `other` that have the same target. */
     struct field_pair {
         struct rewrite_column *own;
@@ -506,16 +504,30 @@ static enum err join_pages(struct page_lookup *lookup)
 
 /* ---- Looking up ---------------------------------------------------------------------------- */
 
+/* How many bytes more a byte takes in a pattern. Any needless escape, such as \x20 for a space,
+ * would make a node compile the pattern, instead of looking its words up (pattern.h). */
+static const uint8_t escape_sizes[256] = {
+    [0] = 3,   ['\\'] = 1, ['.'] = 1, ['['] = 1, [']'] = 1, ['('] = 1, [')'] = 1, ['{'] = 1,
+    ['}'] = 1, ['*'] = 1,  ['+'] = 1, ['?'] = 1, ['^'] = 1, ['$'] = 1, ['|'] = 1};
+
+static size_t alternative_size(struct slice text)
+{
+    size_t size = 1 + text.size;
+
+    for (size_t i = 0; i < text.size; i++)
+        size += escape_sizes[(uint8_t)text.data[i]];
+    return size;
+}
+
 static void put_alternative(struct slice text, bool is_first, struct bytes *out)
 {
     bytes_put_text(out, is_first ? "" : "|");
     for (size_t i = 0; i < text.size; i++) {
-        unsigned char byte = (unsigned char)text.data[i];
-        char escaped[5] = {(char)byte};
+        uint8_t byte = (uint8_t)text.data[i];
 
-        if (!isalnum(byte) && byte != '_' && byte != '-')
-            (void)snprintf(escaped, sizeof escaped, ispunct(byte) ? "\\%c" : "\\x%02x", byte);
-        bytes_put_text(out, escaped);
+        if (escape_sizes[byte] > 0)
+            bytes_put_text(out, byte == 0 ? "\\x0" : "\\");
+        bytes_put_u8(out, byte == 0 ? '0' : byte);
     }
 }
 
@@ -703,18 +715,27 @@ static enum err look_up_group(struct page_lookup *lookup, uint32_t first, uint32
     return err;
 }
 
+/* The most bytes that a run adds to the patterns of its group. */
+static size_t patterns_size(const struct rewrite_page *page, uint32_t run)
+{
+    size_t size = 0;
+
+    for (uint32_t i = 0; i < page->columns.count; i++)
+        if (page->columns.columns[i].kind == COLUMN_TAG)
+            size += alternative_size(tag_at(&page->columns.columns[i], page->runs[run].first));
+    return size;
+}
+
 /* The first and the last run may be small parts of long series. In a group, they would be read for
  * the times of the other runs too. */
 static uint32_t end_of_group(const struct rewrite_page *page, uint32_t first)
 {
-    size_t table_size =
-        key_table_size(page->runs[first].source.data, page->runs[first].source.size);
-    size_t bytes = page->runs[first].source.size - table_size + 1;
+    size_t bytes = patterns_size(page, first);
     uint32_t end = first + 1;
 
-    for (; first > 0 && end + 1 < page->run_count; end++) {
-        bytes += page->runs[end].source.size - table_size + 1;
-        if (bytes > GROUP_KEY_BYTES)
+    for (; first > 0 && end + 1 < page->run_count && end - first < GROUP_RUNS_MAX; end++) {
+        bytes += patterns_size(page, end);
+        if (bytes > QUERY_PATTERN_MAX)
             break;
     }
     return end;

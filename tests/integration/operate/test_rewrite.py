@@ -141,6 +141,19 @@ def test_more_series_than_one_delete_holds(db):
     assert db.export() == sorted(f"m,id=a.{n} v={n} {1 + n % 5}" for n in range(15000))
 
 
+def test_a_move_finds_tag_values_with_any_characters(db):
+    """A lookup lists them in a pattern, and these fill several. Had it missed a value, a target would be replaced."""
+    texts = [f"{text}{n}" for n in range(300) for text in ("^(a|b)$", "[x].*+?{2}", "\\d", "Hall\\ 1\\,", "电表№é" * 9)]
+    rows = [f"m,id={text} v={n} 1" for n, text in enumerate(texts)]
+    write(db, *rows)
+    for n in range(700, 705):
+        write(db, f"n{n},id={texts[n]} v=-1 1")
+        assert "would replace" in rewrite(db, f"--rename-table n{n}").stderr
+    before = db.export("--table", "m")
+    must(rewrite(db, "--rename-table n"))
+    assert len(before) == len(rows) and db.export("--table", "n") == [f"n{row[1:]}" for row in before]
+
+
 def test_the_report_names_policies_rollups_and_alarms(db):
     query(db, f"CREATE RETENTION POLICY year ON {db.database} DURATION 52w REPLICATION 1;"
               f"CREATE CONTINUOUS QUERY q ON {db.database} RESAMPLE EVERY 1s BEGIN "
