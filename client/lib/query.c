@@ -524,21 +524,21 @@ static enum err hand_out(const struct query *from, const struct page *page,
                          millrace_part_cb on_part, void *ctx)
 {
     struct reader batches = reader_on(page->batches.data, page->batches.size);
+    struct millrace_result part = {0};
     uint64_t rows = 0;
     enum err err = ERR_OK;
 
     while (reader_left(&batches) > 0 && err == ERR_OK) {
-        struct millrace_result part = {0};
         uint32_t size = reader_u32(&batches);
 
-        err = result_add(&part, reader_take(&batches, size), size);
+        err = columns_decode_over(reader_take(&batches, size), size, &part.columns);
         if (err == ERR_OK)
             err = result_keep(&part, from->fields, from->field_count);
         rows += part.row_count;
         if (err == ERR_OK && on_part(ctx, &part) != 0)
             err = err_set(ERR_CANCELED, "the caller stopped reading rows");
-        result_fini(&part);
     }
+    result_fini(&part);
     if (err == ERR_OK && rows != page->rows)
         err = err_set(ERR_INVALID, "query: received %" PRIu64 " rows, but %" PRIu64 " were sent",
                       rows, page->rows);

@@ -46,8 +46,11 @@ static void widen_like(struct columns *columns, const struct column *other)
 static enum err add_batch(struct columns *all, const uint8_t *bytes, size_t size, bool widens)
 {
     struct columns batch = {0};
-    enum err err = columns_decode(bytes, size, &batch);
+    enum err err;
 
+    if (all->count == 0 && all->rows == 0)
+        return columns_decode_over(bytes, size, all);
+    err = columns_decode(bytes, size, &batch);
     if (err == ERR_OK)
         err = columns_append(all, &batch);
     if (err == ERR_TYPE_CONFLICT && widens) {
@@ -74,7 +77,6 @@ enum err result_add_sums(struct millrace_result *result, const uint8_t *bytes, s
 void result_clear(struct millrace_result *result)
 {
     columns_fini(&result->columns);
-    result->columns = (struct columns){0};
 }
 
 /* ---- Columns in order ---------------------------------------------------------------------- */
@@ -245,6 +247,7 @@ static enum err order_columns(struct millrace_result *result, struct sort_view *
 
     if (!order)
         return err_set(ERR_NO_MEMORY, "a result of %u columns", (unsigned)columns->count);
+    free(result->order);
     for (uint32_t i = 0; i < columns->count; i++)
         order[i] = i;
     qsort_r(order, columns->count, sizeof *order, compare_columns, view);
@@ -264,6 +267,7 @@ enum err result_keep(struct millrace_result *result, const char *const *fields, 
         .columns = &result->columns, .fields = fields, .field_count = field_count};
     uint32_t count = result->columns.rows;
 
+    free(result->rows);
     result->rows = malloc(((size_t)count + 1) * sizeof *result->rows);
     if (!result->rows)
         return err_set(ERR_NO_MEMORY, "a result of %u rows", (unsigned)count);

@@ -37,7 +37,8 @@ void result_clear(struct millrace_result *result);
  */
 MUST_CHECK enum err result_order(struct millrace_result *result, const char *const *fields,
                                  size_t field_count, uint64_t limit);
-/** Order only the columns. Rows stay in the order in which they came. ERR_NO_MEMORY. */
+/** Order only the columns. Rows stay in the order in which they came. It may be called again after
+ * the columns have been replaced. ERR_NO_MEMORY. */
 MUST_CHECK enum err result_keep(struct millrace_result *result, const char *const *fields,
                                 size_t field_count);
 

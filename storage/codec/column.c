@@ -317,7 +317,19 @@ bool column_get_present(const struct column_presence *presence, uint32_t rows, s
 
 void column_spread(const uint8_t *present, uint32_t rows, uint32_t count, uint64_t *values)
 {
+    uint32_t row = rows;
+
     /* Backwards: values only move up, so none is overwritten before it has moved. */
-    for (uint32_t row = rows; row > 0 && count < row; row--)
+    while (count < row / FEW) {
+        const uint8_t *last = count > 0 ? memrchr(present, 1, row) : NULL;
+        uint32_t end = last != NULL ? (uint32_t)(last - present) + 1 : 0;
+
+        memset(values + end, 0, (row - end) * sizeof *values);
+        if (last == NULL)
+            return;
+        row = end - 1;
+        values[row] = values[--count];
+    }
+    for (; row > 0 && count < row; row--)
         values[row - 1] = present[row - 1] ? values[--count] : 0;
 }

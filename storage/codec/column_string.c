@@ -1,6 +1,7 @@
 #include "storage/codec/column_string.h"
 
 #include <stdbool.h>
+#include <stddef.h>
 #include <string.h>
 
 #include "storage/base/types.h"
@@ -20,6 +21,9 @@ struct entries {
     uint32_t count;
     uint64_t strings[ENTRIES_MAX];
     uint16_t slots[SLOTS]; /* The entry's number + 1; 0: empty. */
+    /* The same for the string in `recent`. Many strings share their bytes, and need no hash. */
+    uint16_t recent_entries[SLOTS];
+    uint64_t recent[SLOTS]; /* This one is not zeroed. */
 };
 
 /* ---- Writing ------------------------------------------------------------------------------- */
@@ -34,7 +38,7 @@ static bool same(uint64_t a, uint64_t b, const char *text)
 }
 
 /* The entry of a string, which is added if it is new. ENTRIES_MAX: there is no room for it. */
-static uint32_t find_entry(struct entries *entries, uint64_t string, const char *text)
+static uint32_t find_by_text(struct entries *entries, uint64_t string, const char *text)
 {
     size_t size = column_string_size(string);
     uint64_t hash = key_hash(size == 0 ? "" : text + column_string_offset(string), size);
@@ -50,16 +54,28 @@ static uint32_t find_entry(struct entries *entries, uint64_t string, const char 
     return entries->count - 1;
 }
 
-/* Find all entries. False, as soon as it is clear that there are too many to save anything. */
-static bool find_entries(struct entries *entries, const uint64_t *strings, uint32_t count,
-                         const char *text)
+static inline uint32_t find_entry(struct entries *entries, uint64_t string, const char *text)
 {
-    memset(entries, 0, sizeof *entries);
+    uint32_t at = (uint32_t)(string * UINT64_C(0x9e3779b97f4a7c15) >> 55) % SLOTS;
+
+    if (entries->recent_entries[at] == 0 || entries->recent[at] != string) {
+        entries->recent[at] = string;
+        entries->recent_entries[at] = (uint16_t)(find_by_text(entries, string, text) + 1);
+    }
+    return entries->recent_entries[at] - 1u;
+}
+
+/* Find all entries. False, as soon as it is clear that there are too many to save anything. The
+ * first `spared` ones are allowed however seldom they are used. */
+static bool find_entries(struct entries *entries, const uint64_t *strings, uint32_t count,
+                         const char *text, uint32_t spared)
+{
+    memset(entries, 0, offsetof(struct entries, recent));
     for (uint32_t i = 0; i < count; i++)
         if (find_entry(entries, strings[i], text) == ENTRIES_MAX ||
-            entries->count > FREE_ENTRIES + i / USES_MIN)
+            entries->count > spared + FREE_ENTRIES + i / USES_MIN)
             return false;
-    return entries->count <= count / USES_MIN;
+    return entries->count <= spared + count / USES_MIN;
 }
 
 static void put_sizes(const uint64_t *strings, uint32_t count, struct bytes *out)
@@ -96,11 +112,12 @@ static void put_uses(struct entries *entries, const uint64_t *strings, uint32_t 
     }
 }
 
-void column_string_put(const uint64_t *strings, uint32_t count, const char *text, struct bytes *out)
+static void put_either(const uint64_t *strings, uint32_t count, const char *text, uint32_t spared,
+                       struct bytes *out)
 {
     struct entries entries;
 
-    if (find_entries(&entries, strings, count, text)) {
+    if (find_entries(&entries, strings, count, text, spared)) {
         bytes_put_u8(out, FORM_ENTRIES);
         bytes_put_varint(out, entries.count);
         put_sizes(entries.strings, entries.count, out);
@@ -111,6 +128,17 @@ void column_string_put(const uint64_t *strings, uint32_t count, const char *text
         put_sizes(strings, count, out);
         put_text(strings, count, text, out);
     }
+}
+
+void column_string_put(const uint64_t *strings, uint32_t count, const char *text, struct bytes *out)
+{
+    put_either(strings, count, text, 0, out);
+}
+
+void column_string_put_repeating(const uint64_t *strings, uint32_t count, const char *text,
+                                 struct bytes *out)
+{
+    put_either(strings, count, text, count < ENTRIES_MAX ? 0 : count / USES_MIN, out);
 }
 
 /* ---- Reading ------------------------------------------------------------------------------- */

@@ -36,6 +36,11 @@ static inline uint32_t column_string_size(uint64_t string)
 void column_string_put(const uint64_t *strings, uint32_t count, const char *text,
                        struct bytes *out);
 
+/** The same for strings that are likely to repeat, perhaps only after many others, as the tags of
+ * interleaved series do. This takes longer to give up on entries. */
+void column_string_put_repeating(const uint64_t *strings, uint32_t count, const char *text,
+                                 struct bytes *out);
+
 /** Read `count` strings; *ret_text is borrowed from the reader's bytes. Sets reader->bad. */
 void column_string_get(struct reader *reader, uint32_t count, uint64_t *ret_strings,
                        const char **ret_text);

@@ -27,7 +27,8 @@ struct scan_limits {
     /* How many more values the scan may read; NULL: any number. Before it reads a table, the scan
      * subtracts an estimate. If the result is negative, it ends with ERR_TOO_LARGE. */
     double *values_left;
-    int64_t now_ns; /* The site's time, for last values (present.h). 0: it is unknown. */
+    int64_t now_ns;    /* The site's time, for last values (present.h). 0: it is unknown. */
+    bool takes_packed; /* The callback of a scan of rows takes packed columns (columns.h). */
 };
 
 /**

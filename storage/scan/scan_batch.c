@@ -5,14 +5,27 @@
 #include <string.h>
 
 #include "storage/base/check.h"
+#include "storage/base/integers.h"
 #include "storage/base/shown_name.h"
 
 enum {
     CELL_SIZE = sizeof(uint64_t) + 1,
-    WIDE_COLUMNS = 1024,       /* More tags and fields than this make a table wide for changes. */
-    WIDE_CHANGED_FIELDS = 512, /* The most fields in one batch of its changes. */
-    WIDE_FIELDS = COLUMNS_MAX - 1 - TAG_COUNT_MAX, /* The same for its other pages. */
-    SERIES_AHEAD = 1024,                           /* Series whose tags are looked up together. */
+    SPARSE_COLUMNS = 64,    /* Fewer tags and fields are cheaper to keep from batch to batch. */
+    CHANGED_COLUMNS = 1024, /* The most tags and fields in a batch of changes. */
+    SERIES_AHEAD = 1024,    /* Series whose tags are looked up together. */
+    TAGS_AHEAD = 512,       /* That ends early once so many tags are known. */
+};
+
+struct scan_batch_pick {
+    const struct scan_values *values;
+    uint32_t count; /* Its values in the rows that count_values() has seen last. */
+};
+
+/* Rows of one series, with some of their fields. */
+struct stretch {
+    const int64_t *times_ns; /* Those of the whole chunk. */
+    uint32_t start, rows;
+    struct scan_batch_pick *picks, *end;
 };
 
 void scan_batch_init(struct scan_batch *batch, const struct scan_decode *decode, scan_batch_cb take,
@@ -37,7 +50,9 @@ void scan_batch_fini(struct scan_batch *batch)
     columns_fini(&batch->columns);
     block_arena_fini(&batch->arena);
     free(batch->field_at);
+    free(batch->picks);
     batch->field_at = NULL;
+    batch->picks = NULL;
 }
 
 /* ---- Batches ------------------------------------------------------------------------------- */
@@ -60,37 +75,33 @@ enum err scan_batch_flush(struct scan_batch *batch)
     batch->bytes_left -= size;
     batch->page_left -= size < batch->page_left ? size : batch->page_left;
     err = scan_check(batch->decode->limits); /* One source may fill many batches. */
+    if (err == ERR_OK && !batch->decode->limits->takes_packed)
+        err = columns_unpack(&batch->columns);
     if (err == ERR_OK)
         err = batch->take(batch->arg, &batch->columns);
     columns_clear(&batch->columns);
+    batch->columns.is_packed = true;
     return err;
 }
 
-/* Find the batch's column for a column of the scan, or add it. */
-static enum err find_field(struct scan_batch *batch, uint32_t column, uint32_t *ret_at)
+static bool has_field(const struct scan_batch *batch, uint32_t column)
 {
-    const struct scan_decode *decode = batch->decode;
-    enum err err = ERR_OK;
+    return column < batch->field_capacity && batch->field_at[column] != SCAN_COLUMN_NONE;
+}
 
-    if (column >= batch->field_capacity) {
-        uint32_t *field_at = realloc(batch->field_at, decode->column_count * sizeof *field_at);
+/* Give the batch a column for a column of the scan. */
+static enum err add_field(struct scan_batch *batch, uint32_t column)
+{
+    const struct scan_column *field = &batch->decode->columns[column];
+    uint32_t known = batch->field_capacity;
 
-        if (field_at == NULL)
-            return err_set(ERR_NO_MEMORY, "scan: no memory for a result's columns");
-        for (uint32_t i = batch->field_capacity; i < decode->column_count; i++)
-            field_at[i] = SCAN_COLUMN_NONE;
-        batch->field_at = field_at;
-        batch->field_capacity = decode->column_count;
-    }
-    if (batch->field_at[column] == SCAN_COLUMN_NONE) {
-        struct slice name = decode->columns[column].name;
-
-        batch->shared |= memchr(name.data, 0, name.size) != NULL;
-        err = columns_column(&batch->columns, name, COLUMN_FIELD, decode->columns[column].type,
-                             &batch->field_at[column]);
-    }
-    *ret_at = batch->field_at[column];
-    return err;
+    if (!ARRAY_RESERVE(batch->field_at, batch->field_capacity, batch->decode->column_count))
+        return err_set(ERR_NO_MEMORY, "scan: no memory for a result's columns");
+    while (known < batch->field_capacity)
+        batch->field_at[known++] = SCAN_COLUMN_NONE;
+    batch->shared |= memchr(field->name.data, 0, field->name.size) != NULL;
+    return (batch->shared ? columns_column : columns_add)(
+        &batch->columns, field->name, COLUMN_FIELD, field->type, &batch->field_at[column]);
 }
 
 static uint32_t shown_count(const struct scan_batch *batch)
@@ -98,11 +109,36 @@ static uint32_t shown_count(const struct scan_batch *batch)
     return batch->decode->column_count - batch->decode->hidden_count;
 }
 
-/* A scan meets the fields of all series that share a chunk with the selected ones. If they exceed
- * the columns of a result, a batch gets only those that its rows have. */
+/* Whether the reader takes batches one by one, whatever their columns are. */
+static bool is_open_page(const struct scan_batch *batch)
+{
+    const struct query *query = batch->decode->query;
+
+    return query->page.on && query->field_count == 0 && (query->limit == 0 || query->changes.on);
+}
+
 static bool omits_empty_fields(const struct scan_batch *batch)
 {
-    return 1 + batch->tags.count + shown_count(batch) > COLUMNS_MAX;
+    return batch->tags.count + shown_count(batch) >
+           (is_open_page(batch) ? SPARSE_COLUMNS : COLUMNS_MAX - 1);
+}
+
+/* The bytes that every cell counts. Those with a value count CELL_SIZE in all. */
+static size_t empty_size(const struct scan_batch *batch)
+{
+    uint32_t asked = batch->decode->query->changes.page_bytes;
+
+    return is_open_page(batch) && omits_empty_fields(batch) && (asked == 0 || asked % 2 == 1)
+               ? 1
+               : CELL_SIZE;
+}
+
+/* The most fields that a batch takes before it ends or is divided, instead of causing an error. */
+static uint32_t fields_max(const struct scan_batch *batch)
+{
+    if (batch->decode->query->changes.on)
+        return CHANGED_COLUMNS - batch->tags.count;
+    return is_open_page(batch) ? COLUMNS_MAX - 1 - batch->tags.count : UINT32_MAX;
 }
 
 /* Whether the last batch had a column for every tag and field that is known by now. Then its
@@ -117,27 +153,27 @@ static bool has_all_columns(const struct scan_batch *batch)
            batch->columns.count == 1 + batch->tag_columns + known;
 }
 
+/* Hand out the current batch, and begin the next one. */
 static enum err begin(struct scan_batch *batch)
 {
+    bool omits = omits_empty_fields(batch);
+    enum err err = scan_batch_flush(batch);
     uint32_t at;
-    enum err err;
 
-    batch->begun = true;
-    if (has_all_columns(batch))
-        return ERR_OK;
+    batch->begun = err == ERR_OK;
+    if (err != ERR_OK || (!omits && has_all_columns(batch)))
+        return err;
     columns_fini(&batch->columns);
-    err = columns_column(&batch->columns, (struct slice){"time", 4}, COLUMN_TIME, FIELD_INT, &at);
-
+    batch->columns.is_packed = true;
+    err = columns_add(&batch->columns, (struct slice){"time", 4}, COLUMN_TIME, FIELD_INT, &at);
     batch->tag_columns = batch->tags.count;
-    for (uint32_t i = 0; i < batch->tags.count && err == ERR_OK; i++) {
-        err = columns_column(&batch->columns, batch->tags.keys[i], COLUMN_TAG, FIELD_STRING, &at);
-        DCHECK(err != ERR_OK || at == 1 + i);
-    }
+    for (uint32_t i = 0; i < batch->tags.count && err == ERR_OK; i++)
+        err = columns_add(&batch->columns, batch->tags.keys[i], COLUMN_TAG, FIELD_STRING, &at);
     for (uint32_t i = 0; i < batch->field_capacity; i++)
         batch->field_at[i] = SCAN_COLUMN_NONE;
-    for (uint32_t i = 0; i < shown_count(batch) && err == ERR_OK; i++) {
-        if (batch->decode->columns[i].type != 0 && !omits_empty_fields(batch))
-            err = find_field(batch, i, &at);
+    for (uint32_t i = 0; i < shown_count(batch) && !omits && err == ERR_OK; i++) {
+        if (batch->decode->columns[i].type != 0)
+            err = add_field(batch, i);
     }
     return err;
 }
@@ -190,7 +226,8 @@ static enum err look_ahead(struct scan_batch *batch, uint32_t id)
         else
             high = middle;
     }
-    for (uint32_t i = low; i < match->count && i - low < SERIES_AHEAD; i++) {
+    for (uint32_t i = low;
+         i < match->count && i - low < SERIES_AHEAD && batch->tags.count < TAGS_AHEAD; i++) {
         uint32_t numbers[TAG_COUNT_MAX];
         char room[CATALOG_KEY_ROOM];
         struct key_parts parts;
@@ -205,6 +242,19 @@ static enum err look_ahead(struct scan_batch *batch, uint32_t id)
     return ERR_OK;
 }
 
+/* Hand out the current batch, and leave the next ones only the tags of the current series. */
+static enum err forget_other_tags(struct scan_batch *batch)
+{
+    enum err err = scan_batch_flush(batch);
+    bool news;
+
+    columns_fini(&batch->columns);
+    block_arena_fini(&batch->arena);
+    batch->arena = (struct block_arena){0};
+    batch->tags = (struct key_map){0};
+    return err == ERR_OK ? number_tags(batch, &batch->parts, batch->tag_numbers, &news) : err;
+}
+
 static enum err begin_series(struct scan_batch *batch, uint32_t id)
 {
     bool news = false;
@@ -214,6 +264,9 @@ static enum err begin_series(struct scan_batch *batch, uint32_t id)
         err = number_tags(batch, &batch->parts, batch->tag_numbers, &news);
     if (err == ERR_OK && news)
         err = look_ahead(batch, id);
+    if (err == ERR_OK && batch->tags.count > TAGS_AHEAD + TAG_COUNT_MAX &&
+        (is_open_page(batch) || batch->decode->query->changes.on))
+        err = forget_other_tags(batch);
     batch->id = id;
     batch->has_tags = false;
     return err;
@@ -229,135 +282,110 @@ static bool has_tag_columns(const struct scan_batch *batch)
     return batch->begun;
 }
 
+/* ---- Values -------------------------------------------------------------------------------- */
+
+static uint32_t count_present(const uint8_t *present, uint32_t rows)
+{
+    uint32_t count = 0;
+
+    for (; rows >= 8; rows -= 8, present += 8) {
+        uint64_t eight;
+
+        memcpy(&eight, present, 8);
+        count += (uint32_t)(eight * UINT64_C(0x0101010101010101) >> 56);
+    }
+    while (rows > 0)
+        count += present[--rows];
+    return count;
+}
+
+/* Count the values of each field in the first `rows` rows. Returns how many fields have any. */
+static uint32_t count_values(const struct stretch *stretch, uint32_t rows)
+{
+    uint32_t used = 0;
+
+    for (struct scan_batch_pick *pick = stretch->picks; pick < stretch->end; pick++) {
+        pick->count = count_present(pick->values->present + stretch->start, rows);
+        used += pick->count > 0;
+    }
+    return used;
+}
+
+/* Append `count` values of the last `rows` rows to a column. If two names share it, there is one
+ * row, whose later value counts. NULL: ERR_NO_MEMORY. */
+static uint64_t *add_values(struct scan_batch *batch, struct column *column, uint32_t rows,
+                            uint32_t count)
+{
+    uint8_t *present = column->present + batch->columns.rows - rows;
+
+    column->value_count -= *present;
+    if (count == rows)
+        memset(present, 1, rows);
+    return columns_pack(column, count);
+}
+
+static enum err add_text(struct scan_batch *batch, struct column *column, struct slice text,
+                         uint64_t *ret_place)
+{
+    *ret_place = column_string_make((uint32_t)column->text.size, (uint32_t)text.size);
+    bytes_put(&column->text, text.data, text.size);
+    batch->size += text.size;
+    if (column->text.failed || column->text.size > UINT32_MAX)
+        return err_set(ERR_NO_MEMORY, "scan: no memory for the strings of %s", column->name);
+    return ERR_OK;
+}
+
 /* Write the tags of the last `rows` rows. The text of a value is stored once for each series and
  * batch. */
 static enum err put_tags(struct scan_batch *batch, uint32_t rows)
 {
     for (size_t i = 0; i < batch->parts.tag_count; i++) {
-        struct slice value = batch->parts.tags[i].value;
-        uint32_t at = 1 + batch->tag_numbers[i], last = batch->columns.rows - 1;
-        struct column *column = &batch->columns.columns[at];
+        struct column *column = &batch->columns.columns[1 + batch->tag_numbers[i]];
+        uint64_t *places = add_values(batch, column, rows, rows);
 
-        if (!batch->has_tags) {
-            enum err err = columns_set_string(&batch->columns, at, value.data, value.size);
-
-            if (err != ERR_OK)
-                return err;
-            batch->tag_bits[i] = column->values[last];
-            batch->size += value.size;
-        }
-        for (uint32_t row = last + 1 - rows; row <= last; row++) {
-            column->values[row] = batch->tag_bits[i];
-            column->present[row] = 1;
-        }
+        if (places == NULL ||
+            (!batch->has_tags &&
+             add_text(batch, column, batch->parts.tags[i].value, &batch->tag_bits[i]) != ERR_OK))
+            return ERR_NO_MEMORY;
+        for (uint64_t place = batch->tag_bits[i], *end = places + rows; places < end; places++)
+            *places = place;
     }
     batch->has_tags = true;
     return ERR_OK;
 }
 
+static enum err put_field(struct scan_batch *batch, const struct stretch *stretch,
+                          const struct scan_batch_pick *pick)
+{
+    const struct scan_values *from = pick->values;
+    const uint8_t *present = from->present + stretch->start;
+    const uint64_t *bits = from->bits + stretch->start;
+    struct column *column = &batch->columns.columns[batch->field_at[from->column]];
+    uint32_t rows = stretch->rows, count = pick->count;
+    uint64_t *values = add_values(batch, column, rows, count);
+    bool is_rare = count < rows / 8;
+    enum err err = ERR_OK;
+
+    if (values == NULL)
+        return ERR_NO_MEMORY;
+    if (count == rows)
+        memcpy(values, bits, rows * sizeof *bits);
+    else
+        memcpy(column->present + batch->columns.rows - rows, present, rows);
+    for (uint32_t row = 0, at = 0; at < count && count < rows; at += present[row++]) {
+        if (is_rare)
+            row = (uint32_t)((const uint8_t *)memchr(present + row, 1, rows - row) - present);
+        values[at] = bits[row];
+    }
+    for (uint32_t at = 0; at < count && from->text != NULL && err == ERR_OK; at++)
+        err = add_text(batch, column,
+                       (struct slice){from->text + column_string_offset(values[at]),
+                                      column_string_size(values[at])},
+                       &values[at]);
+    return err;
+}
+
 /* ---- Rows ---------------------------------------------------------------------------------- */
-
-static enum err put_strings(struct scan_batch *batch, struct column *column,
-                            const struct scan_values *values, uint32_t start, uint32_t rows)
-{
-    uint32_t first = batch->columns.rows - rows;
-    size_t before = column->text.size;
-
-    for (uint32_t i = 0; i < rows; i++) {
-        uint64_t bits = values->bits[start + i];
-        uint32_t length = (uint32_t)(bits >> 32);
-
-        if (!column->present[first + i])
-            column->values[first + i] = 0;
-        if (!values->present[start + i])
-            continue;
-        column->values[first + i] = (uint64_t)length << 32 | column->text.size;
-        bytes_put(&column->text, values->text + (uint32_t)bits, length);
-        if (column->text.failed || column->text.size > UINT32_MAX)
-            return err_set(ERR_NO_MEMORY, "scan: no memory for strings of field %s", column->name);
-    }
-    batch->size += column->text.size - before;
-    return ERR_OK;
-}
-
-static bool is_omitted(const struct scan_batch *batch, const struct scan_values *values,
-                       uint32_t start, uint32_t rows)
-{
-    return omits_empty_fields(batch) && memchr(values->present + start, 1, rows) == NULL;
-}
-
-/* Make sure that the batch has a column for each field of the chunk. */
-static enum err find_fields(struct scan_batch *batch, const struct scan_chunk *chunk,
-                            uint32_t start, uint32_t rows)
-{
-    enum err err = ERR_OK;
-
-    for (uint32_t f = 0; f < chunk->field_count && err == ERR_OK; f++) {
-        uint32_t at;
-
-        if (!is_omitted(batch, &chunk->fields[f], start, rows))
-            err = find_field(batch, chunk->fields[f].column, &at);
-    }
-    return err;
-}
-
-/* Append rows. If the series does not write all columns, the rows are cleared first. */
-static enum err begin_rows(struct scan_batch *batch, const struct scan_chunk *chunk, uint32_t start,
-                           uint32_t rows)
-{
-    struct columns *columns = &batch->columns;
-    enum err err = find_fields(batch, chunk, start, rows);
-
-    if (err != ERR_OK)
-        return err;
-    if (batch->shared || omits_empty_fields(batch) ||
-        columns->count != 1 + batch->parts.tag_count + chunk->field_count)
-        return columns_rows(columns, rows);
-    err = columns_reserve(columns, rows);
-    columns->rows += err == ERR_OK ? rows : 0;
-    return err;
-}
-
-/* Put values into a column that may have those of another field. */
-static enum err put_shared(struct scan_batch *batch, struct column *column,
-                           const struct scan_values *values, uint32_t start, uint32_t rows)
-{
-    uint32_t first = batch->columns.rows - rows;
-
-    for (uint32_t i = 0; i < rows; i++) {
-        if (values->present[start + i]) {
-            column->present[first + i] = 1;
-            column->values[first + i] = values->bits[start + i];
-        }
-    }
-    return values->text != NULL ? put_strings(batch, column, values, start, rows) : ERR_OK;
-}
-
-static enum err put_fields(struct scan_batch *batch, const struct scan_chunk *chunk, uint32_t start,
-                           uint32_t rows)
-{
-    uint32_t first = batch->columns.rows - rows;
-    enum err err = ERR_OK;
-
-    for (uint32_t f = 0; f < chunk->field_count && err == ERR_OK; f++) {
-        const struct scan_values *values = &chunk->fields[f];
-        struct column *column;
-
-        if (is_omitted(batch, values, start, rows))
-            continue;
-        column = &batch->columns.columns[batch->field_at[values->column]];
-        if (batch->shared) {
-            err = put_shared(batch, column, values, start, rows);
-            continue;
-        }
-        memcpy(column->present + first, values->present + start, rows);
-        if (values->text != NULL)
-            err = put_strings(batch, column, values, start, rows);
-        else
-            memcpy(column->values + first, values->bits + start, rows * sizeof(uint64_t));
-    }
-    return err;
-}
 
 /* The size at which the current batch is handed out. */
 static size_t batch_bytes(const struct scan_batch *batch)
@@ -367,63 +395,181 @@ static size_t batch_bytes(const struct scan_batch *batch)
 
 /* How many of the rows go into the current batch: at least one, and not many more than it has room
  * for. */
-static uint32_t rows_that_fit(const struct scan_batch *batch, const struct scan_chunk *chunk,
-                              uint32_t start, uint32_t rows)
+static uint32_t rows_that_fit(const struct scan_batch *batch, const struct stretch *stretch)
 {
-    size_t most_bytes = batch_bytes(batch);
-    size_t room = most_bytes > batch->size ? most_bytes - batch->size : 0;
-    /* The fields of the chunk may all be new columns. */
-    size_t row_size = (batch->columns.count + chunk->field_count) * (size_t)CELL_SIZE, size = 0;
+    size_t most_bytes = batch_bytes(batch), room = most_bytes - min_u64(batch->size, most_bytes);
+    /* The fields may all be new columns, and have all values. */
+    size_t row_size = (batch->columns.count + (size_t)(stretch->end - stretch->picks)) * CELL_SIZE;
+    size_t size = 0;
     bool has_text = false;
-    uint32_t most = (uint32_t)(room / row_size) + 1;
+    uint32_t most;
 
-    most = most < rows ? most : rows;
-    if (most > batch->rows_left)
-        most = (uint32_t)batch->rows_left;
-    for (uint32_t f = 0; f < chunk->field_count; f++)
-        has_text |= chunk->fields[f].text != NULL;
+    if (empty_size(batch) < CELL_SIZE) /* Otherwise, ever fewer rows would seem to fit. */
+        room = max_u64(room, most_bytes / 2);
+    most = (uint32_t)min_u64(min_u64(room / row_size + 1, stretch->rows), batch->rows_left);
+    for (const struct scan_batch_pick *pick = stretch->picks; pick < stretch->end; pick++)
+        has_text |= pick->values->text != NULL;
     for (uint32_t i = 0; i < most && has_text; i++) {
         size += row_size;
-        for (uint32_t f = 0; f < chunk->field_count; f++)
-            size += chunk->fields[f].text != NULL ? (size_t)(chunk->fields[f].bits[start + i] >> 32)
-                                                  : 0;
+        for (const struct scan_batch_pick *pick = stretch->picks; pick < stretch->end; pick++) {
+            if (pick->values->text != NULL && pick->values->present[stretch->start + i])
+                size += column_string_size(pick->values->bits[stretch->start + i]);
+        }
         if (size >= room)
             return i + 1;
     }
     return most;
 }
 
-/* Add rows that all have a value, as many as the current batch takes. *rows becomes their
- * number. */
-static enum err put_rows(struct scan_batch *batch, const struct scan_chunk *chunk, uint32_t start,
-                         uint32_t *rows)
+static bool needs_column(const struct scan_batch *batch, const struct scan_batch_pick *pick)
+{
+    return !has_field(batch, pick->values->column) &&
+           (pick->count > 0 || !omits_empty_fields(batch));
+}
+
+/* Give the batch a column for each field of the stretch. It ends first if they would be too many,
+ * or if their empty cells in its rows so far would fill it. */
+static enum err find_fields(struct scan_batch *batch, const struct stretch *stretch)
+{
+    const struct columns *columns = &batch->columns;
+    enum err err = ERR_OK;
+    size_t fresh = 0;
+
+    for (const struct scan_batch_pick *pick = stretch->picks; pick < stretch->end; pick++)
+        fresh += needs_column(batch, pick);
+    if (fresh == 0)
+        return ERR_OK;
+    if (columns->count - 1 - batch->tag_columns + fresh > fields_max(batch) ||
+        batch->size + fresh * columns->rows * empty_size(batch) >= batch_bytes(batch))
+        err = begin(batch);
+    batch->size += fresh * columns->rows * empty_size(batch);
+    for (struct scan_batch_pick *pick = stretch->picks; pick < stretch->end && err == ERR_OK;
+         pick++)
+        err = needs_column(batch, pick) ? add_field(batch, pick->values->column) : ERR_OK;
+    return err;
+}
+
+/* Add rows whose values are counted, and whose fields have columns. */
+static enum err put_counted(struct scan_batch *batch, const struct stretch *stretch)
 {
     struct columns *columns = &batch->columns;
+    size_t empty = empty_size(batch), rows = stretch->rows;
+    size_t values = rows * (1 + batch->parts.tag_count);
+    enum err err = columns_rows(columns, stretch->rows);
+    uint64_t *times;
+
+    if (err != ERR_OK)
+        return err;
+    times = add_values(batch, columns->columns, stretch->rows, stretch->rows);
+    if (times == NULL)
+        return ERR_NO_MEMORY;
+    memcpy(times, stretch->times_ns + stretch->start, rows * sizeof *times);
+    err = put_tags(batch, stretch->rows);
+    for (const struct scan_batch_pick *pick = stretch->picks; pick < stretch->end; pick++) {
+        if (pick->count > 0 && err == ERR_OK)
+            err = put_field(batch, stretch, pick);
+        values += pick->count;
+    }
+    batch->rows_left -= min_u64(rows, batch->rows_left); /* Each share of a row counts. */
+    batch->size += rows * columns->count * empty + values * (CELL_SIZE - empty);
+    return err;
+}
+
+/* Add rows whose values are counted, and that fit an empty batch. */
+static enum err put_rows(struct scan_batch *batch, const struct stretch *stretch)
+{
+    struct stretch one = *stretch;
+    enum err err = has_tag_columns(batch) ? ERR_OK : begin(batch);
+
+    if (err == ERR_OK)
+        err = find_fields(batch, stretch);
+    if (err == ERR_OK && !batch->shared)
+        return put_counted(batch, stretch);
+    for (one.rows = 1; one.start < stretch->start + stretch->rows && err == ERR_OK; one.start++) {
+        (void)count_values(&one, 1);
+        err = put_counted(batch, &one);
+    }
+    return err;
+}
+
+static bool has_value(const struct stretch *stretch, uint32_t row)
+{
+    for (const struct scan_batch_pick *pick = stretch->picks; pick < stretch->end; pick++) {
+        if (pick->values->present[row])
+            return true;
+    }
+    return false;
+}
+
+/* Move on to the next consecutive rows before `end` that have a value. False: there are none. */
+static bool next_rows(struct stretch *stretch, uint32_t end)
+{
+    uint32_t row = stretch->start + stretch->rows;
+
+    while (row < end && !has_value(stretch, row))
+        row++;
+    stretch->start = row;
+    while (row < end && has_value(stretch, row))
+        row++;
+    stretch->rows = row - stretch->start;
+    return stretch->rows > 0;
+}
+
+/* Changes are written elsewhere as they come, so they have no row without a value. Other readers
+ * get all rows in each batch, which lets them join the shares again. */
+static enum err put_share(struct scan_batch *batch, struct stretch share)
+{
+    uint32_t end = share.start + share.rows;
     enum err err = ERR_OK;
 
-    if (!has_tag_columns(batch)) {
-        err = scan_batch_flush(batch);
+    if (!batch->decode->query->changes.on)
+        return put_rows(batch, &share);
+    for (share.rows = 0; err == ERR_OK && next_rows(&share, end);) {
+        (void)count_values(&share, share.rows);
+        err = put_rows(batch, &share);
+    }
+    return err;
+}
+
+static enum err put_shares(struct scan_batch *batch, const struct stretch *stretch)
+{
+    struct stretch share = *stretch;
+    enum err err = scan_batch_flush(batch);
+
+    for (uint32_t left = count_values(stretch, stretch->rows); left > 0 && err == ERR_OK;) {
+        uint32_t wanted = min_u32(left, fields_max(batch));
+
+        left -= wanted;
+        for (share.end = share.picks; wanted > 0; share.end++)
+            wanted -= share.end->count > 0;
+        err = put_share(batch, share);
         if (err == ERR_OK)
-            err = begin(batch);
+            err = scan_batch_flush(batch);
+        share.picks = share.end;
+    }
+    return err;
+}
+
+/* Add as many of the rows as the current batch takes. The stretch is cut to those. */
+static enum err put_some(struct scan_batch *batch, struct stretch *stretch)
+{
+    enum err err = has_tag_columns(batch) ? ERR_OK : begin(batch);
+
+    if (err != ERR_OK)
+        return err;
+    stretch->rows = rows_that_fit(batch, stretch);
+    while (count_values(stretch, stretch->rows) > fields_max(batch)) {
+        if (batch->tags.count > batch->parts.tag_count)
+            err = forget_other_tags(batch);
+        else if (count_values(stretch, 1) <= fields_max(batch))
+            stretch->rows /= 2;
+        else
+            return put_shares(batch, stretch);
         if (err != ERR_OK)
             return err;
     }
-    *rows = rows_that_fit(batch, chunk, start, *rows);
-    err = begin_rows(batch, chunk, start, *rows);
-    if (err != ERR_OK)
-        return err;
-    memcpy(columns->columns[0].values + columns->rows - *rows, chunk->times_ns + start,
-           *rows * sizeof *chunk->times_ns);
-    memset(columns->columns[0].present + columns->rows - *rows, 1, *rows);
-    CHECK(*rows <= batch->rows_left);
-    batch->rows_left -= *rows;
-    batch->size += *rows * (size_t)CELL_SIZE * columns->count;
-    err = put_tags(batch, *rows);
-    if (err == ERR_OK)
-        err = put_fields(batch, chunk, start, *rows);
-    if (err == ERR_OK && batch->size >= batch_bytes(batch))
-        err = scan_batch_flush(batch);
-    return err;
+    err = put_rows(batch, stretch);
+    return err == ERR_OK && batch->size >= batch_bytes(batch) ? scan_batch_flush(batch) : err;
 }
 
 /* The page is full: the next one starts after this row. */
@@ -436,167 +582,39 @@ static enum err end_page(struct scan_batch *batch, int64_t time_ns)
     return ERR_END;
 }
 
-/* ---- Wide tables --------------------------------------------------------------------------- */
-
-/* Readers of changes and of whole tables do not know the fields in advance, and must not get stuck
- * at a table with more columns than a result can have. Its batches hold one series each. If even
- * that has too many fields, consecutive batches have the same rows with a share of them. */
-static bool is_wide(const struct scan_batch *batch)
+/* Add rows that all have a value. */
+static enum err put_all(struct scan_batch *batch, struct stretch some)
 {
-    const struct query *query = batch->decode->query;
-
-    if (query->changes.on)
-        return batch->tags.count + shown_count(batch) > WIDE_COLUMNS;
-    return query->page.on && query->field_count == 0 && query->limit == 0 &&
-           omits_empty_fields(batch);
-}
-
-/* The fields of one batch of a wide table. */
-struct share {
-    uint32_t count;
-    uint32_t fields[WIDE_FIELDS]; /* Their positions in the chunk. */
-    uint32_t places[WIDE_FIELDS]; /* Their columns, or 0, which is that of the time. */
-    struct columns_names names;
-};
-
-/* How many of the rows, at least one, fill a batch. */
-static uint32_t wide_rows(const struct scan_batch *batch, const struct scan_chunk *chunk,
-                          uint32_t start, uint32_t rows)
-{
-    uint64_t size = 0;
-    uint32_t count = 0;
-
-    for (; count < rows && size < batch_bytes(batch); count++) {
-        size += (1 + batch->parts.tag_count + chunk->field_count) * CELL_SIZE;
-        for (uint32_t f = 0; f < chunk->field_count; f++)
-            if (chunk->fields[f].text != NULL && chunk->fields[f].present[start + count])
-                size += chunk->fields[f].bits[start + count] >> 32;
-    }
-    return count;
-}
-
-static enum err put_wide_tags(struct scan_batch *batch)
-{
-    struct columns *columns = &batch->columns;
     enum err err = ERR_OK;
 
-    for (size_t i = 0; i < batch->parts.tag_count && err == ERR_OK; i++) {
-        struct slice value = batch->parts.tags[i].value;
-        uint32_t at = 0;
-
-        err = columns_column(columns, batch->tags.keys[batch->tag_numbers[i]], COLUMN_TAG,
-                             FIELD_STRING, &at);
-        if (err == ERR_OK && columns->rows > 1)
-            columns_set(columns, at, columns->columns[at].values[0]);
-        else if (err == ERR_OK)
-            err = columns_set_string(columns, at, value.data, value.size);
+    for (uint32_t end = some.start + some.rows; some.start < end && err == ERR_OK;) {
+        if (batch->rows_left == 0)
+            return ERR_END;
+        some.rows = end - some.start;
+        err = put_some(batch, &some);
+        some.start += some.rows;
+        if (err == ERR_OK && batch->page_left == 0)
+            err = end_page(batch, some.times_ns[some.start - 1]);
     }
     return err;
 }
-
-static bool has_share(const struct scan_chunk *chunk, uint32_t row, const struct share *share)
-{
-    for (uint32_t i = 0; i < share->count; i++) {
-        if (chunk->fields[share->fields[i]].present[row])
-            return true;
-    }
-    return false;
-}
-
-static enum err put_wide_row(struct scan_batch *batch, const struct scan_chunk *chunk, uint32_t row,
-                             struct share *share)
-{
-    struct columns *columns = &batch->columns;
-    enum err err = columns_row(columns);
-
-    if (err != ERR_OK)
-        return err;
-    columns_set(columns, 0, (uint64_t)chunk->times_ns[row]);
-    err = put_wide_tags(batch);
-    for (uint32_t i = 0; i < share->count && err == ERR_OK; i++) {
-        const struct scan_values *values = &chunk->fields[share->fields[i]];
-        const struct scan_column *column = &batch->decode->columns[values->column];
-        uint64_t bits = values->bits[row];
-
-        if (!values->present[row])
-            continue;
-        if (share->places[i] == 0)
-            err = columns_column_among(columns, &share->names, column->name, COLUMN_FIELD,
-                                       column->type, &share->places[i]);
-        if (err == ERR_OK && values->text != NULL)
-            err = columns_set_string(columns, share->places[i], values->text + (uint32_t)bits,
-                                     (size_t)(bits >> 32));
-        else if (err == ERR_OK)
-            columns_set(columns, share->places[i], bits);
-    }
-    return err;
-}
-
-/* Changes are written elsewhere as they come, so they have no row without a value. Other readers
- * get all rows in each batch, which lets them join the shares again. */
-static enum err put_share(struct scan_batch *batch, const struct scan_chunk *chunk, uint32_t start,
-                          uint32_t rows, struct share *share)
-{
-    uint32_t at = 0;
-    enum err err;
-
-    columns_fini(&batch->columns);
-    err = columns_column(&batch->columns, (struct slice){"time", 4}, COLUMN_TIME, FIELD_INT, &at);
-    for (uint32_t row = start; row < start + rows && err == ERR_OK; row++) {
-        if (!batch->decode->query->changes.on || has_share(chunk, row, share))
-            err = put_wide_row(batch, chunk, row, share);
-    }
-    batch->size = (size_t)batch->columns.rows * batch->columns.count * CELL_SIZE;
-    for (uint32_t i = 0; i < batch->columns.count; i++)
-        batch->size += batch->columns.columns[i].text.size;
-    return err == ERR_OK ? scan_batch_flush(batch) : err;
-}
-
-static enum err put_wide(struct scan_batch *batch, const struct scan_chunk *chunk, uint32_t start,
-                         uint32_t *rows)
-{
-    uint32_t most = batch->decode->query->changes.on ? WIDE_CHANGED_FIELDS : WIDE_FIELDS;
-    enum err err = scan_batch_flush(batch);
-
-    *rows = batch->page_left > 0 ? wide_rows(batch, chunk, start, *rows) : 1;
-    for (uint32_t field = 0; field < chunk->field_count && err == ERR_OK;) {
-        struct share share = {0};
-
-        for (; field < chunk->field_count && share.count < most; field++) {
-            if (memchr(chunk->fields[field].present + start, 1, *rows) != NULL)
-                share.fields[share.count++] = field;
-        }
-        if (share.count > 0)
-            err = put_share(batch, chunk, start, *rows, &share);
-    }
-    return err;
-}
-
-/* ---- Adding -------------------------------------------------------------------------------- */
 
 enum err scan_batch_add(void *arg, uint32_t id, const struct scan_chunk *chunk, uint32_t start,
                         uint32_t rows)
 {
     struct scan_batch *batch = arg;
+    struct stretch stretch = {.times_ns = chunk->times_ns, .start = start};
     enum err err = id != batch->id ? begin_series(batch, id) : ERR_OK;
+    bool omits = omits_empty_fields(batch);
 
-    for (uint32_t at = start, end = start + rows; at < end && err == ERR_OK;) {
-        uint32_t after = at;
-
-        while (after < end && scan_collect_has_value(chunk, after))
-            after++;
-        while (at < after && err == ERR_OK) {
-            uint32_t some = after - at;
-
-            if (batch->rows_left == 0)
-                return ERR_END;
-            err = is_wide(batch) ? put_wide(batch, chunk, at, &some)
-                                 : put_rows(batch, chunk, at, &some);
-            at += some;
-            if (err == ERR_OK && batch->page_left == 0)
-                err = end_page(batch, chunk->times_ns[at - 1]);
-        }
-        at = after + 1;
+    if (!ARRAY_RESERVE(batch->picks, batch->pick_capacity, chunk->field_count + 1))
+        return err_set(ERR_NO_MEMORY, "scan: no memory for a result's columns");
+    stretch.picks = stretch.end = batch->picks;
+    for (uint32_t f = 0; f < chunk->field_count; f++) {
+        if (!omits || memchr(chunk->fields[f].present + start, 1, rows) != NULL)
+            stretch.end++->values = &chunk->fields[f];
     }
+    while (err == ERR_OK && next_rows(&stretch, start + rows))
+        err = put_all(batch, stretch);
     return err;
 }

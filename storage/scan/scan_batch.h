@@ -3,8 +3,15 @@
  *
  * A batch has the time, then tags, then fields. It starts with all tags and fields known so far,
  * and with the tags of the next thousand series. A new field is appended. A new tag starts a new
- * batch, since tags are before fields. The pages of a table with too many fields have batches of
- * one series each, with the fields that its rows have.
+ * batch, since tags are before fields. Values are packed (columns.h) while a batch is built.
+ *
+ * SPARSE   A scan meets the fields of all series that share a chunk with the selected ones. Once a
+ *          page has met over 64, or another query more than a result can have, a batch gets only
+ *          the fields that its rows have. An empty cell of such a page counts one byte instead of
+ *          nine, unless its reader has limited the size of the decoded columns.
+ * WIDE     Readers of pages do not know the fields in advance, and must not get stuck. Their batch
+ *          ends when its columns are full. If a single row has too many fields, consecutive batches
+ *          have the same rows with a share of them.
  *
  * Thread   The scan's.
  */
@@ -14,6 +21,8 @@
 #include "storage/scan/scan_collect.h"
 
 enum { SCAN_BATCH_BYTES = 1 << 20 }; /* A batch is handed out once it has this many bytes. */
+
+struct scan_batch_pick;
 
 struct scan_batch {
     const struct scan_decode *decode; /* Borrowed. */
@@ -34,6 +43,8 @@ struct scan_batch {
     uint32_t tag_columns;     /* How many of the tags have a column in the batch. */
     uint32_t *field_at;       /* Owned: column of the scan -> column here, or SCAN_COLUMN_NONE. */
     uint32_t field_capacity;
+    struct scan_batch_pick *picks; /* Owned: the fields of the chunk that is being added. */
+    uint32_t pick_capacity;
 
     /* The current series. */
     uint32_t id;

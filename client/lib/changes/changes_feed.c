@@ -522,6 +522,7 @@ static enum err read_shard(struct millrace_feed *feed, uint32_t number, struct t
     struct changes_page page = {.table = cursor->table,
                                 .where = feed->selection.query.where,
                                 .where_count = feed->selection.query.where_count,
+                                .by_values = true,
                                 .on_part = deliver,
                                 .ctx = turn};
     bool is_new = cursor->upto == 0;

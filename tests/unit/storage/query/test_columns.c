@@ -97,6 +97,33 @@ static void decode(const struct bytes *bytes, struct columns *ret_columns)
     free(exact); /* Nothing is borrowed from it. */
 }
 
+Test(columns, decoded_over_others_keep_nothing_of_them)
+{
+    uint64_t state = seed_of_run("columns");
+    struct columns reused = {0};
+
+    for (int round = 0; round < 60; round++) {
+        struct columns columns = {0};
+        struct bytes bytes = {0};
+        bool is_cut = round % 10 == 9;
+
+        fill(&columns, &state, (uint32_t)seed_below(&state, 300), (uint32_t)seed_below(&state, 12));
+        (void)add_column(&columns, "empty", COLUMN_FIELD, FIELD_FLOAT);
+        columns_encode(&columns, &bytes);
+        cr_assert_eq(columns_decode_over(bytes.data, bytes.size - is_cut, &reused),
+                     is_cut ? ERR_INVALID : ERR_OK);
+        cr_assert_eq(reused.count, is_cut ? 0 : columns.count);
+        cr_assert_eq(reused.rows, is_cut ? 0 : columns.rows);
+        check_same(&columns, 0, &reused, reused.rows);
+        for (uint32_t i = 0; i < reused.count; i++)
+            for (uint32_t row = 0; row < reused.rows; row++)
+                cr_assert(reused.columns[i].present[row] || reused.columns[i].values[row] == 0);
+        bytes_fini(&bytes);
+        columns_fini(&columns);
+    }
+    columns_fini(&reused);
+}
+
 Test(columns, are_filled_again_in_the_same_memory_once_cleared)
 {
     struct columns columns = {0};

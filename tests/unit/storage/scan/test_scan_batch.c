@@ -11,6 +11,7 @@
 #include "storage/scan/scan.h"
 #include "storage/scan/scan_batch.h"
 #include "tests/support/scan_rows.h"
+#include "tests/support/seed.h"
 
 enum { HEADROOM = 64, SOURCES_MAX = 16 };
 
@@ -270,4 +271,150 @@ Test(scan_batch, says_when_there_are_more_columns_than_a_result_may_have)
     end_block();
     cr_assert_eq(scan_rows(&shard.snapshot, &query, &ample, take, &taken), ERR_LIMIT);
     columns_fini(&taken.all);
+}
+
+/* ---- Sparse and wide pages ----------------------------------------------------------------- */
+
+/* What a reader of pages has received. The sums do not depend on the order of values. */
+struct received {
+    uint64_t values, sum, rows, empty_columns;
+    uint32_t batches, columns_max;
+    bool decodes; /* The batches may be packed. */
+};
+
+static uint64_t hash_value(const char *tag, int64_t time_ns, const char *field, struct slice value)
+{
+    return (key_hash(tag, strlen(tag)) + (uint64_t)time_ns) * key_hash(field, strlen(field)) ^
+           key_hash(value.data, value.size);
+}
+
+static enum err receive(void *arg, const struct columns *sent)
+{
+    struct received *received = arg;
+    const struct columns *batch = sent;
+    struct columns decoded = {0};
+    struct bytes bytes = {0};
+
+    cr_assert_eq(sent->is_packed, received->decodes);
+    if (received->decodes) {
+        columns_encode(sent, &bytes);
+        cr_assert_eq(columns_decode(bytes.data, bytes.size, &decoded), ERR_OK, "%s", err_detail());
+        batch = &decoded;
+    }
+    for (const struct column *field = batch->columns; field < batch->columns + batch->count;
+         field++) {
+        if (field->kind != COLUMN_FIELD)
+            continue;
+        received->empty_columns += memchr(field->present, 1, batch->rows) == NULL;
+        for (uint32_t row = 0; row < batch->rows; row++) {
+            const struct column *tag = batch->columns + 1;
+
+            if (!field->present[row])
+                continue;
+            while (!tag->present[row])
+                tag++;
+            received->values++;
+            received->sum += hash_value(
+                tag->name, (int64_t)batch->columns[0].values[row], field->name,
+                field->type == FIELD_STRING ? columns_text(field, row)
+                                            : (struct slice){(const char *)&field->values[row], 8});
+        }
+    }
+    received->batches++;
+    received->rows += batch->rows;
+    received->columns_max =
+        batch->count > received->columns_max ? batch->count : received->columns_max;
+    columns_fini(&decoded);
+    bytes_fini(&bytes);
+    return ERR_OK;
+}
+
+/* Add a value to the current row, whose series has the one tag `tag`. Every tenth field has
+ * strings. */
+static void send_value(struct received *sent, const char *tag, int64_t time_ns, uint32_t number)
+{
+    uint64_t bits = sent->values++;
+    struct slice value = {(const char *)&bits, number % 10 == 0 ? bits % 3 : 8};
+    char field[16];
+
+    (void)snprintf(field, sizeof field, "f%u", number);
+    if (number % 10 == 0)
+        add_text(field, value.data, value.size);
+    else
+        add_int(field, bits);
+    sent->sum += hash_value(tag, time_ns, field, value);
+}
+
+static struct received read_page(const struct received *sent, struct query_changes changes,
+                                 bool decodes)
+{
+    struct query query = {.database = "db",
+                          .table = "t",
+                          .from_ns = INT64_MIN,
+                          .to_ns = INT64_MAX,
+                          .page = {.on = true, .series_last = UINT32_MAX},
+                          .changes = changes};
+    struct scan_limits limits = ample;
+    struct received received = {.decodes = decodes};
+
+    limits.page_bytes = UINT64_MAX;
+    limits.takes_packed = decodes;
+    cr_assert_eq(scan_rows(&shard.snapshot, &query, &limits, receive, &received), ERR_OK, "%s",
+                 err_detail());
+    cr_assert_eq(received.values, sent->values);
+    cr_assert_eq(received.sum, sent->sum);
+    return received;
+}
+
+Test(scan_batch, fills_the_batches_of_a_sparse_page_with_values_and_splits_no_row)
+{
+    enum { SERIES = 5, ROWS = 2000, NAMES = 600 };
+    uint64_t chance = seed_of_run("sparse");
+    struct received sent = {0}, received;
+
+    for (uint32_t series = 0; series < SERIES; series++) {
+        char tag[8];
+
+        (void)snprintf(tag, sizeof tag, "t%u", series);
+        for (int64_t row = 0; row < ROWS; row++) {
+            add_row(tag, "x", row);
+            for (uint32_t i = 0; i < 3; i++)
+                send_value(&sent, tag, row,
+                           series * NAMES + i + 3 * (uint32_t)seed_below(&chance, NAMES / 3));
+        }
+        end_block();
+    }
+    for (int decodes = 0; decodes < 2; decodes++) {
+        received = read_page(&sent, (struct query_changes){0}, decodes);
+        cr_assert(received.rows == SERIES * ROWS && received.empty_columns == 0);
+        cr_assert_leq(received.batches, 2 * SERIES + 2);
+    }
+    received = read_page(&sent, (struct query_changes){.on = true, .page_bytes = 1 << 20}, true);
+    cr_assert(received.rows == SERIES * ROWS && received.columns_max <= 1 + 1024);
+    cr_assert_gt(received.batches, 4 * SERIES, "an even size counts all cells");
+}
+
+Test(scan_batch, reads_a_page_with_any_number_of_tags_and_fields)
+{
+    enum { TAGS = COLUMNS_MAX + 100, BLOCKS = 4, EACH = 700, ROWS = 6 };
+    struct received sent = {0};
+
+    for (uint32_t i = 0; i < TAGS; i++) {
+        char tag[8];
+
+        (void)snprintf(tag, sizeof tag, "t%u", i);
+        add_row(tag, "x", 0);
+        send_value(&sent, tag, 0, i % 20);
+    }
+    end_block();
+    for (uint32_t block = 0; block < BLOCKS; block++) {
+        for (uint32_t row = 1; row <= ROWS; row++) {
+            add_row("t7", "x", row); /* Only every third row is too wide. */
+            for (uint32_t i = 0; i < (row % 3 == 0 ? EACH : 1); i++)
+                send_value(&sent, "t7", row, block * EACH + i);
+        }
+        end_block();
+    }
+    cr_assert_gt(read_page(&sent, (struct query_changes){0}, false).rows, TAGS + ROWS);
+    cr_assert_leq(read_page(&sent, (struct query_changes){.on = true}, true).columns_max, 1 + 1024);
 }

@@ -238,7 +238,7 @@ static enum err sum_fields(void *arg, const struct columns *batch)
 {
     uint64_t *sum = arg;
 
-    cr_assert_leq(batch->count, FIELD_COUNT_MAX);
+    cr_assert_leq(batch->count, 1 + FIELD_COUNT_MAX);
     for (uint32_t i = 0; i < batch->count; i++) {
         const struct column *column = &batch->columns[i];
 
