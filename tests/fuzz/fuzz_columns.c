@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "client/common/protocol/statement_block.h"
 #include "storage/base/check.h"
 #include "storage/codec/column_string.h"
 #include "storage/query/columns.h"
@@ -34,16 +35,39 @@ static void check_same(const struct column *a, const struct column *b, uint32_t 
     }
 }
 
+/* The same bytes as the block of a statement, each of whose strings is read. */
+static void read_block(const uint8_t *data, size_t size, const struct columns *columns)
+{
+    struct statement_item item = {
+        .kind = STATEMENT_ENCODED, .bits = columns->rows, .text = {(const char *)data, size}};
+    struct statement_block block = {0};
+
+    for (int turn = 0; turn < 2 && statement_block_get(&item, &block) == ERR_OK; turn++) {
+        for (uint32_t at = 0; at < block.count; at++) {
+            for (uint32_t row = 0; row < block.rows; row++) {
+                struct statement_item cell = statement_block_cell(&block.columns[at], row);
+
+                CHECK((cell.kind != STATEMENT_NULL) == columns->columns[at].present[row]);
+                CHECK(cell.kind != FIELD_STRING ||
+                      slice_equal(cell.text, columns_text(&columns->columns[at], row)));
+            }
+        }
+    }
+    statement_block_fini(&block);
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     struct columns columns, again;
     struct columns all = {0};
     struct bytes bytes = {0};
+    enum err err;
 
     if (columns_decode(data, size, &columns) != ERR_OK)
         return 0;
     if ((uint64_t)columns.count * columns.rows <= CELLS_MAX &&
         columns.rows <= COLUMNS_ROWS_MAX / 2) {
+        read_block(data, size, &columns);
         columns_encode(&columns, &bytes);
         CHECK(!bytes.failed);
         CHECK(columns_decode(bytes.data, bytes.size, &again) == ERR_OK);
@@ -51,8 +75,9 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         CHECK(again.count == columns.count);
         for (uint32_t at = 0; at < columns.count; at++)
             check_same(&columns.columns[at], &again.columns[at], columns.rows);
-        CHECK(columns_append(&all, &columns) == ERR_OK);
-        CHECK(columns_append(&all, &again) == ERR_OK);
+        err = columns_append(&all, &columns);
+        /* Columns without a name may repeat with different types. */
+        CHECK(err == ERR_OK ? columns_append(&all, &again) == ERR_OK : err == ERR_TYPE_CONFLICT);
         columns_fini(&all);
         columns_fini(&again);
         bytes_fini(&bytes);

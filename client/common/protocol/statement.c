@@ -23,6 +23,7 @@ static const uint8_t members[UINT8_MAX + 1] = {
     [STATEMENT_SHAPE] = BITS,
     [STATEMENT_TYPE] = BITS | NAME,
     [STATEMENT_BLOCK] = BITS | LONG_TEXT, /* Its size is a u32, so that it can be set last. */
+    [STATEMENT_ENCODED] = BITS | LONG_TEXT,
 };
 
 static struct slice get_text(struct reader *reader)

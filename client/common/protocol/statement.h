@@ -6,7 +6,7 @@
  *
  *     response = { result }        result = { shape }, { series }, { WARNING }, RESULT
  *     shape    = SHAPE, { TYPE }
- *     series   = SERIES, { TAG }, { COLUMN }, { a cell for each column | BLOCK }
+ *     series   = SERIES, { TAG }, { COLUMN }, { a cell for each column | BLOCK | ENCODED }
  *
  * A shape announces the tags and columns of all series of its result, and their types, so that a
  * reader can fix its schema before the first row. If there are several shapes, the last one
@@ -65,6 +65,7 @@ enum statement_kind {
     STATEMENT_TYPE = 22,
     STATEMENT_TAG_COLUMN = 23, /* Not an item: a selected tag, whose cells are strings. */
     STATEMENT_BLOCK = 24,      /* `bits` rows, whose columns are in `text` (statement_block.h). */
+    STATEMENT_ENCODED = 25,    /* The same, with encoded columns. */
 };
 
 struct statement_item {

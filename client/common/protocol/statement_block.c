@@ -3,7 +3,6 @@
 #include <stdlib.h>
 
 #include "storage/base/check.h"
-#include "storage/query/columns.h"
 
 enum { SLOT_BITS = 11 }; /* The table of entries is at most half full. */
 
@@ -75,18 +74,28 @@ static void put_strings(struct points points, uint32_t rows, struct bytes *out)
     }
 }
 
+/* Returns where the text of the item starts. */
+static size_t begin_block(enum statement_kind kind, uint32_t rows, struct bytes *out)
+{
+    CHECK(rows > 0 && rows <= STATEMENT_BLOCK_ROWS_MAX);
+    statement_put_item(&(struct statement_item){.kind = kind, .bits = rows}, out);
+    return out->size;
+}
+
+static void end_block(size_t start, struct bytes *out)
+{
+    uint32_t size = (uint32_t)(out->size - start);
+
+    if (!out->failed)
+        memcpy(out->data + start - sizeof size, &size, sizeof size);
+}
+
 void statement_block_put(const int64_t *times_ns, const struct points *values,
                          const uint32_t *terms, uint32_t term_count, uint32_t first, uint32_t rows,
                          struct bytes *out)
 {
-    size_t start;
-    uint32_t size = 0;
+    size_t start = begin_block(STATEMENT_BLOCK, rows, out);
 
-    CHECK(rows > 0 && rows <= STATEMENT_BLOCK_ROWS_MAX);
-    bytes_put_u8(out, STATEMENT_BLOCK);
-    bytes_put_u64(out, rows);
-    bytes_put_u32(out, size);
-    start = out->size;
     bytes_put_u8(out, STATEMENT_TIME);
     bytes_put_u8(out, false);
     bytes_put(out, times_ns + first, rows * sizeof *times_ns);
@@ -102,9 +111,42 @@ void statement_block_put(const int64_t *times_ns, const struct points *values,
         else
             put_numbers(points, rows, out);
     }
-    size = (uint32_t)(out->size - start);
-    if (!out->failed)
-        memcpy(out->data + start - sizeof size, &size, sizeof size);
+    end_block(start, out);
+}
+
+void statement_block_encode(const int64_t *times_ns, const struct points *values,
+                            const uint32_t *terms, uint32_t term_count, uint32_t first,
+                            uint32_t rows, struct bytes *out)
+{
+    size_t start = begin_block(STATEMENT_ENCODED, rows, out);
+    uint8_t present[STATEMENT_BLOCK_ROWS_MAX];
+    char name[] = "";
+    /* The encoder only reads the arrays that this column borrows. */
+    struct column column = {.name = name,
+                            .kind = COLUMN_TIME,
+                            .type = FIELD_INT,
+                            .present = memset(present, 1, rows),
+                            .values = (uint64_t *)(uintptr_t)(times_ns + first)};
+
+    CHECK(term_count < COLUMNS_MAX);
+    columns_encode_head(1 + term_count, rows, out);
+    columns_encode_column(&column, rows, out);
+    column.kind = COLUMN_FIELD;
+    for (uint32_t i = 0; i < term_count; i++) {
+        const struct points *points = &values[terms[i]];
+
+        column.type = points->type != 0 ? (enum field_type)points->type : FIELD_INT;
+        column.values = points->bits + first;
+        column.text.data = (uint8_t *)(uintptr_t)points->text;
+        if (points->type == 0)
+            memset(present, 0, rows);
+        else
+            memcpy(present, points->present + first, rows);
+        if (points->type == FIELD_FLOAT)
+            points_drop_nans(&(struct points){FIELD_FLOAT, column.values, present, NULL}, rows);
+        columns_encode_column(&column, rows, out);
+    }
+    end_block(start, out);
 }
 
 /* ---- Decoding ------------------------------------------------------------------------------ */
@@ -157,7 +199,33 @@ static struct statement_block_column get_column(struct reader *reader, uint32_t 
 void statement_block_fini(struct statement_block *block)
 {
     free(block->columns);
+    columns_fini(&block->decoded);
     *block = (struct statement_block){0};
+}
+
+static enum err get_encoded(const struct statement_item *item, struct statement_block *block)
+{
+    const struct columns *decoded = &block->decoded;
+    enum err err = columns_decode_over(item->text.data, item->text.size, &block->decoded);
+
+    if (err != ERR_OK)
+        return err_wrap(err, "INFLUXQL_PART");
+    if (decoded->rows != item->bits || decoded->count == 0)
+        return err_set(ERR_INVALID, "INFLUXQL_PART: a block of rows cannot be read");
+    if (!ARRAY_RESERVE(block->columns, block->capacity, decoded->count))
+        return err_set(ERR_NO_MEMORY, "no memory for the columns of a result");
+    for (; block->count < decoded->count; block->count++) {
+        const struct column *from = &decoded->columns[block->count];
+        unsigned kind = from->kind == COLUMN_TIME ? STATEMENT_TIME : (unsigned)from->type;
+
+        block->columns[block->count] = (struct statement_block_column){
+            .kind = memchr(from->present, 1, decoded->rows) != NULL ? kind : STATEMENT_NULL,
+            .present = memchr(from->present, 0, decoded->rows) != NULL ? from->present : NULL,
+            .values = (const uint8_t *)from->values,
+            .text = bytes_text(&from->text).data};
+    }
+    block->rows = decoded->rows;
+    return ERR_OK;
 }
 
 enum err statement_block_get(const struct statement_item *item, struct statement_block *block)
@@ -166,6 +234,8 @@ enum err statement_block_get(const struct statement_item *item, struct statement
 
     block->rows = block->count = 0;
     reader.bad |= item->bits == 0 || item->bits > STATEMENT_BLOCK_ROWS_MAX || item->text.size == 0;
+    if (!reader.bad && item->kind == STATEMENT_ENCODED)
+        return get_encoded(item, block);
     while (!reader.bad && reader_left(&reader) > 0 && block->count < STATEMENT_BLOCK_COLUMNS_MAX) {
         if (!ARRAY_GROW(block->columns, block->capacity, block->count, 16))
             return err_set(ERR_NO_MEMORY, "no memory for the columns of a result");
@@ -183,7 +253,12 @@ struct statement_item statement_block_cell(const struct statement_block_column *
     struct statement_item cell = {.kind = statement_block_has(column, row) ? column->kind
                                                                            : STATEMENT_NULL};
 
-    if (cell.kind == FIELD_STRING) {
+    if (cell.kind == FIELD_STRING && column->ends == NULL) {
+        uint64_t place = statement_block_place(column, row);
+
+        cell.text =
+            (struct slice){column->text + column_string_offset(place), column_string_size(place)};
+    } else if (cell.kind == FIELD_STRING) {
         uint32_t entry = statement_block_entry(column, row);
         uint32_t start = entry > 0 ? end_of(column, entry - 1) : 0;
 

@@ -124,10 +124,10 @@ static enum err announce(struct arrow_shape *shape, const struct statement_item 
     enum err err;
 
     if (item->kind == STATEMENT_SHAPE) {
-        bool allows_mixed = shape->allows_mixed;
+        struct arrow_shape kept = {.allows_mixed = shape->allows_mixed, .rows = shape->rows};
 
         arrow_shape_fini(shape);
-        shape->allows_mixed = allows_mixed;
+        *shape = kept;
         shape->is_announced = true;
         shape->hides_table = item->bits == 0;
         return shape->hides_table ? ERR_OK
@@ -155,6 +155,9 @@ static enum err survey_block(struct arrow_shape *shape, const struct statement_i
 
     if (err == ERR_OK && (shape->cell != 0 || shape->cell_count != block->count))
         return err_set(ERR_INVALID, "INFLUXQL_PART: a block of rows is out of place");
+    shape->rows += block->rows;
+    if (item->kind == STATEMENT_ENCODED)
+        shape->decoded_bytes += (size_t)block->rows * block->count * sizeof(uint64_t);
     for (uint32_t i = 0; i < block->count && err == ERR_OK; i++) {
         const struct statement_block_column *from = &block->columns[i];
         struct arrow_shape_column *column = &shape->columns[shape->cells[i]];
@@ -179,11 +182,13 @@ enum err arrow_shape_survey(struct arrow_shape *shape, const struct statement_it
 
     if (item->kind == STATEMENT_SHAPE || item->kind == STATEMENT_TYPE)
         return announce(shape, item);
-    if (item->kind == STATEMENT_BLOCK)
+    if (statement_block_is(item))
         return survey_block(shape, item);
     err = arrow_shape_take(shape, item, &column);
-    if (err == ERR_OK && item->kind <= STATEMENT_TIME)
+    if (err == ERR_OK && item->kind <= STATEMENT_TIME) {
         survey_cell(column, item);
+        shape->rows += shape->cell == 0;
+    }
     return err;
 }
 

@@ -47,7 +47,11 @@ struct arrow_shape {
     uint32_t cell; /* The next cell of the current row. */
     uint32_t hint; /* The column to try first. */
 
-    struct statement_block block; /* Scratch space of the survey. */
+    /* The following members describe the survey. */
+    uint64_t rows;
+    size_t decoded_bytes;         /* The size of its encoded blocks, once they are decoded. */
+    bool is_whole;                /* Set by the caller: it has reached the end of the result. */
+    struct statement_block block; /* Scratch space. */
 };
 
 void arrow_shape_fini(struct arrow_shape *shape);

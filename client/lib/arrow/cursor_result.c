@@ -30,7 +30,8 @@ static enum err survey(struct millrace_cursor *cursor, struct arrow_shape *shape
         struct reader reader;
 
         if (at == cursor->items.size) {
-            if (seen >= (shape->is_announced ? SURVEY_BYTES : BLIND_SURVEY_BYTES))
+            if (seen + shape->decoded_bytes >=
+                (shape->is_announced ? SURVEY_BYTES : BLIND_SURVEY_BYTES))
                 return ERR_OK;
             err = cursor_fetch(cursor);
             if (err == ERR_END && seen > 0)
@@ -39,7 +40,8 @@ static enum err survey(struct millrace_cursor *cursor, struct arrow_shape *shape
         }
         reader = reader_on(cursor->items.data + at, cursor->items.size - at);
         while (err == ERR_OK && (err = statement_get_item(&reader, &item)) == ERR_OK) {
-            if (item.kind == STATEMENT_RESULT)
+            shape->is_whole = item.kind == STATEMENT_RESULT;
+            if (shape->is_whole)
                 return cursor_check(&item);
             if (item.kind != STATEMENT_WARNING)
                 err = arrow_shape_survey(shape, &item);

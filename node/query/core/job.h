@@ -39,6 +39,8 @@ enum {
     /* The size at which the output is sent. With the row that exceeds it, it usually fits in 64
      * KiB. */
     JOB_PIECE = 60 * 1024,
+    JOB_PIECE_CELLS =
+        1 << 17, /* Encoded cells may take almost no bytes, so they are limited too. */
     /* The size of the rows of one JOB_WRITE. The last row may exceed it. */
     JOB_ROWS_BYTES = 256 * 1024,
     JOB_PAUSE_MS = 200,
@@ -149,6 +151,7 @@ struct job_env {
     /* If not 0, so many bytes at the end of a full `out` say where the response can be resumed. The
      * task resets it when it removes them. */
     size_t place_size;
+    size_t cells;       /* Those of the runs in `out`. The task resets it likewise. */
     uint64_t taken;     /* The bytes that the task has sent or stored so far. */
     size_t slack;       /* The bytes by which a piece may exceed JOB_PIECE. */
     uint64_t stale_ms;  /* The lag of the stalest replica that has responded. */
@@ -204,7 +207,9 @@ static inline bool job_has_enough_rows(const struct job_env *env)
 /** Whether the job must end its step, so that the task can send the output or store the rows. */
 static inline bool job_is_full(const struct job_env *env)
 {
-    return env->out.size >= JOB_PIECE + env->slack || env->out.failed || job_has_enough_rows(env);
+    return env->out.size >= JOB_PIECE + env->slack ||
+           (env->cells >= JOB_PIECE_CELLS && env->out.size > 0) || env->out.failed ||
+           job_has_enough_rows(env);
 }
 
 /** Append the next piece of a complete response, which may be empty, and advance `written`. Returns

@@ -74,6 +74,7 @@ struct influxql_form {
     void (*fini)(struct influxql_response *response); /* Frees `own`. It may be NULL. */
     /* A result can be retracted by truncating `out` and setting `series` to 0. */
     bool can_retract;
+    bool encodes; /* The size of `out` says little about the number of its cells. */
     /* Called before the first series of a SELECT, and again if that restarts. It may be NULL. */
     void (*shape)(struct influxql_response *response, const struct influxql_shape *shape);
     /* Implements influxql_response_run(). If it is NULL or takes no row, `row` gets one. */

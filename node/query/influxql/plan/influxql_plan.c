@@ -104,7 +104,7 @@ uint32_t influxql_plan_write(const struct influxql_plan *plan, const int64_t *ti
                              const struct points *values, uint32_t first, uint32_t count,
                              struct influxql_cell *cells)
 {
-    const struct job_env *env = plan->with->env;
+    struct job_env *env = plan->with->env;
     struct influxql_run run = {.count = count,
                                .times_ns = times_ns,
                                .zone = plan->windows.zone,
@@ -121,8 +121,13 @@ uint32_t influxql_plan_write(const struct influxql_plan *plan, const int64_t *ti
             return count;
         }
     }
-    for (uint32_t start = first; first < count && (first == start || !job_is_full(env));)
-        first = influxql_response_run(plan->with->response, &run, first);
+    for (uint32_t start = first; first < count && (first == start || !job_is_full(env));) {
+        uint32_t next = influxql_response_run(plan->with->response, &run, first);
+
+        if (plan->with->response->style.form->encodes)
+            env->cells += (size_t)(next - first) * (plan->term_count + 1);
+        first = next;
+    }
     return first;
 }
 

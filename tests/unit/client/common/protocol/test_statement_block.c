@@ -49,10 +49,12 @@ Test(statement_block, has_the_cells_of_its_rows_and_notices_a_missing_byte)
                 present[type][row] = seed_below(&chance, 2) < share;
                 bits[type][row] = type == FIELD_STRING  ? column_string_make(row % 3, small)
                                   : type == FIELD_FLOAT ? float_to_bits(floats[small])
+                                  : type == FIELD_BOOL  ? small % 2
                                                         : seed_next(&chance);
             }
         }
-        statement_block_put(times_ns, values, terms, COLUMNS, first, rows, &out);
+        (round % 2 ? statement_block_encode : statement_block_put)(times_ns, values, terms, COLUMNS,
+                                                                   first, rows, &out);
         reader = reader_on(out.data, out.size);
         cr_assert(statement_get_item(&reader, &item) == ERR_OK && reader_done(&reader));
         cr_assert_eq(statement_block_get(&item, &block), ERR_OK);
@@ -64,7 +66,8 @@ Test(statement_block, has_the_cells_of_its_rows_and_notices_a_missing_byte)
                 check_cell(statement_block_cell(&block.columns[1 + i], row), &values[terms[i]],
                            first + row);
         }
-        item.text.size = 1 + seed_below(&chance, rows * sizeof *times_ns);
+        item.text.size =
+            1 + seed_below(&chance, round % 2 ? item.text.size - 1 : rows * sizeof *times_ns);
         cr_assert_eq(statement_block_get(&item, &block), ERR_INVALID);
         cr_assert_eq(block.rows, 0);
         bytes_fini(&out);

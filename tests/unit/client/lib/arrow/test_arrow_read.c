@@ -4,6 +4,7 @@
  */
 #include <criterion/criterion.h>
 #include <errno.h>
+#include <malloc.h>
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -110,7 +111,7 @@ static bool bit_of(const void *bits, int64_t row)
 
 /* Row n of a block has the integer n, null in every 7th row, n % 2 and one of the tags "", "a",
  * "ab". */
-static void put_block(void)
+static void put_block(bool is_encoded)
 {
     static uint64_t bits[3][BLOCK_ROWS];
     static uint8_t present[2][BLOCK_ROWS];
@@ -122,11 +123,12 @@ static void put_block(void)
         present[0][row] = row % 7 != 0;
         present[1][row] = 1;
     }
-    statement_block_put((const int64_t *)bits[0],
-                        (struct points[]){{FIELD_INT, bits[0], present[0], NULL},
-                                          {FIELD_BOOL, bits[1], present[1], NULL},
-                                          {FIELD_STRING, bits[2], present[1], "ab"}},
-                        (uint32_t[]){0, 0, 1, 2}, 4, 0, BLOCK_ROWS, &cursor->items);
+    (is_encoded ? statement_block_encode
+                : statement_block_put)((const int64_t *)bits[0],
+                                       (struct points[]){{FIELD_INT, bits[0], present[0], NULL},
+                                                         {FIELD_BOOL, bits[1], present[1], NULL},
+                                                         {FIELD_STRING, bits[2], present[1], "ab"}},
+                                       (uint32_t[]){0, 0, 1, 2}, 4, 0, BLOCK_ROWS, &cursor->items);
 }
 
 static bool has_block_row(struct ArrowArray *const *columns, int64_t row, int64_t n)
@@ -157,7 +159,7 @@ Test(arrow_read, blocks_are_converted_and_divided_among_batches)
     for (int i = 0; i < 5; i++)
         put(STATEMENT_COLUMN, 0, names[i], "");
     for (int i = 0; i < 70; i++)
-        put_block();
+        put_block(i % 3 != 0);
     cell(STATEMENT_RESULT, 0);
     expect_schema("time:tsn:UTC i:l f:g b:b tag:i ");
     while (next_batch() == 0 && batch.release != NULL) {
@@ -168,6 +170,29 @@ Test(arrow_read, blocks_are_converted_and_divided_among_batches)
         }
     }
     cr_assert_eq(rows, 70 * BLOCK_ROWS);
+}
+
+Test(arrow_read, a_short_result_allocates_only_its_rows)
+{
+    enum { COLUMNS = 8 };
+    size_t bytes = 0;
+
+    cell(STATEMENT_SHAPE, 0);
+    for (int i = 0; i < COLUMNS; i++)
+        put(STATEMENT_TYPE, FIELD_INT, "v", "");
+    put(STATEMENT_SERIES, 0, "t", "");
+    for (int i = 0; i < COLUMNS; i++)
+        put(STATEMENT_COLUMN, 0, "v", "");
+    for (uint64_t i = 0; i < 3 * COLUMNS; i++)
+        cell(FIELD_INT, i);
+    cell(STATEMENT_RESULT, 0);
+    cr_assert_eq(millrace_cursor_stream(cursor, &stream), MILLRACE_OK);
+    cr_assert_eq(next_batch(), 0);
+    cr_assert_eq(batch.length, 3);
+    for (int i = 0; i < COLUMNS; i++)
+        bytes += malloc_usable_size((void *)(uintptr_t)batch.children[i]->buffers[1]);
+    cr_assert_lt(bytes, COLUMNS * 100, "a mapping that was shrunk keeps a whole page");
+    cr_assert(next_batch() == 0 && batch.release == NULL);
 }
 
 static void pass_the_survey(void)
