@@ -276,8 +276,9 @@ class Report:
             {setup['system']}. All nodes and the load generator share it, so no figure includes a network. To measure
             your own hardware, see [Load testing](../operate/load-testing.md).""",
             f"""Millrace runs as a site from `millrace init`, with default settings. Its clients use TLS, verify the
-            certificate and send a token. The peers are {self.versions()}. Each is a single node without TLS or
-            authentication. In the source tree, `tests/bench/README.md` lists their settings.""",
+            certificate and send a token. The peers are {self.versions()}. Each is a single node without
+            authentication, and without TLS unless a section says so. In the source tree, `tests/bench/README.md` lists
+            their settings.""",
             f"**Warning:** this run lacks {listed(missing)}." if missing else "",
             f"""Each figure comes from one run, and runs vary. The best figure of a workload is bold only if it leads by
             more than {MARGIN - 1:.0%}; anything closer counts as a tie. All data is generated, except under
@@ -350,7 +351,8 @@ class Report:
             "## Queries",
             f"""One node of each server answers {len(self.queries)} queries, in InfluxQL, PromQL or SQL. A peer runs
             those that are written in its language. To bound the run, InfluxDB gets only those without a PromQL form,
-            and Prometheus only the load *kubernetes*. DuckDB is no server: it writes each result to a file.""",
+            and Prometheus only the load *kubernetes*. DuckDB is no server: it writes each result to a file.
+            VictoriaMetrics uses TLS here, as Millrace does.""",
             self.query_loads(),
             f"""After storing a load and running each query once, the servers take turns. Each repeats the load's
             queries in rounds for at least {self.setup['seconds']} s, without a cache of results. A round repeats each
@@ -438,8 +440,8 @@ class Report:
             text = passage.readme(text)
         table = markdown([
             f"""In the [benchmarks](docs/reference/benchmarks.md), three nodes with TLS and their clients share
-            {self.setup['cores']} ({self.setup['processor'].split(',')[0]}). Each peer is one node without TLS, and
-            VictoriaMetrics and mosquitto acknowledge without an fsync. Rates count values. For HTTP and MQTT, the
-            table shows Millrace's best and worst comparison.""",
+            {self.setup['cores']} ({self.setup['processor'].split(',')[0]}). Each peer is one node without TLS,
+            except for VictoriaMetrics in the queries. It and mosquitto acknowledge without an fsync. Rates count
+            values. For HTTP and MQTT, the table shows Millrace's best and worst comparison.""",
             self.summary()])
         return replaced(text, r"(?<=\n)In the \[benchmarks\].*?(?=\n<!--)", table, "README.md")

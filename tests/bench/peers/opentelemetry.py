@@ -124,7 +124,7 @@ def measure(server: str, programs: pathlib.Path, name: str, reports: list[list[b
                     text = response.read()
                     assert response.status < 300, text
         if server == VictoriaMetrics.name:
-            ask(port, "/internal/force_flush")
+            ask(port, "/internal/force_flush", b"")
         time.sleep(1)
         seconds = usage_of(pid)[1] - before[1]
         wait_until(lambda: count_samples(port, end) == rounds * SAMPLES, f"{server} lacks samples")

@@ -135,7 +135,7 @@ def load(servers: Sequence[Database], series: int, live: bool) -> None:
             done.result()
     for server in servers:
         if isinstance(server, VictoriaMetrics):
-            ask(server.port, "/internal/force_flush")
+            ask(server.port, "/internal/force_flush", b"")
 
 
 def wait_until_idle(servers: Sequence[Database]) -> None:

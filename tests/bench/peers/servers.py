@@ -252,8 +252,8 @@ class VictoriaMetrics(Database):
         self.wait_for(lambda: ask(self.port, "/health"))
 
     def bytes_a_value(self, points: int) -> float:
-        ask(self.port, "/internal/force_flush")
-        ask(self.port, "/internal/force_merge")
+        ask(self.port, "/internal/force_flush", b"")
+        ask(self.port, "/internal/force_merge", b"")
         time.sleep(2)
         return bytes_below(self.directory / "data") / points
 

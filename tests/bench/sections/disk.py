@@ -65,7 +65,7 @@ def measure_server(server: Server, folder: pathlib.Path) -> dict[str, int]:
             time.sleep(COMPACTION_SECONDS)
         server.settle()
         if isinstance(server, VictoriaMetrics):
-            server.send(Request("/internal/force_merge"))
+            server.send(Request("/internal/force_merge", b""))
             server.data_files = "data/**/*.bin"
             server.settle()
         time.sleep(5)

@@ -45,7 +45,7 @@ def stored_values(server: Server) -> int:
     if server.speaks_influxql:
         text = server.send(Request("/query?db=bench&" + urllib.parse.urlencode({"q": "SELECT count(*) FROM /.*/"})))
         return sum(sum(table["values"][0][1:]) for table in json.loads(text)["results"][0]["series"])
-    server.send(Request("/internal/force_flush"))
+    server.send(Request("/internal/force_flush", b""))
     text = server.send(Request("/api/v1/query?" + urllib.parse.urlencode(
         {"query": 'sum(count_over_time({device!=""}[1h]) keep_metric_names)', "latency_offset": "1ms"})))
     return sum(int(float(one["value"][1])) for one in json.loads(text)["data"]["result"])
