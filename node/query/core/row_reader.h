@@ -69,6 +69,11 @@ void row_reader_free(struct row_reader *reader, struct job_env *env); /* NULL is
  * others. */
 void row_reader_restrict(struct row_reader *reader, const struct slice *tags, uint32_t count);
 
+/** The shards that have sent rows so far, as a set in which shard n has the bit n % 64. */
+uint64_t row_reader_shards(const struct row_reader *reader);
+/** Query only the shards of such a set. Call it before the first read. */
+void row_reader_only_shards(struct row_reader *reader, uint64_t shards);
+
 /** Begin after a row that an earlier reader returned, with `given` rows of its group counted
  * against the limit. If that group has more rows, the first run is ROW_NEXT. Call it before the
  * first read. */

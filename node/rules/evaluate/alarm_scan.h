@@ -10,6 +10,7 @@
  *     backlog  the values up to those seeds, for the tracks that the previous state has
  *     rows     all values from the track that is furthest behind, but none before `from_ms`
  *
+ * The first read goes to all shards, and the others only to those where it has found a series.
  * Each track continues after the last value that it has taken, so rows may arrive late. A row that
  * arrives after a newer one of its series is left to alarm_late.h. A row from the future waits for
  * its time, since it would hide all rows until then. The result names such a series.

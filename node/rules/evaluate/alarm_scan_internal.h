@@ -46,6 +46,7 @@ struct alarm_scan {
     int64_t resume_ns;           /* The earliest time that a track which is behind has not seen. */
     uint32_t stored, unreadable; /* Series with a value, and those whose text is not a number. */
     uint32_t matched, ahead;     /* Series that the first read has found, and those `is_ahead`. */
+    uint64_t shards;             /* The shards of those series (row_reader_shards()). */
     int64_t future_ns;           /* From here on, a timestamp comes from a wrong clock. */
     int64_t backlog_ns;    /* The backlog has been read up to this time, which is exclusive. */
     uint32_t backlog_work; /* What that has cost, in values. */

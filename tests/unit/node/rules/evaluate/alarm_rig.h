@@ -36,6 +36,7 @@ static struct site {
     int64_t resolved_ms; /* The last resolution that webhooks have queued. */
     struct rule_outcome outcome;
     uint32_t requests, writes;
+    bool was_brief; /* The last evaluation could have run on the worker up to its last request. */
     int64_t oldest_ns; /* The earliest time that the last evaluation has read. */
     bool is_settled, restores, searches, fails_writes, is_full, was_off;
     int64_t returned_ms;
@@ -135,7 +136,7 @@ static inline void write_marker(const char *id, int64_t time_ms, const char *fie
 
 static inline enum err watch(void *ctx, struct job_env *env, enum job_next request)
 {
-    (void)ctx;
+    site.was_brief &= job_is_brief(ctx);
     site.requests += request == JOB_REQUEST ? env->request_count : 0;
     if (request == JOB_REQUEST && !env->requests[0].query.changes.on &&
         env->requests[0].query.from_ns < site.oldest_ns)
@@ -174,8 +175,9 @@ static inline void evaluate(int64_t time_ms)
     if (site.is_full)
         err_save(&request.dry, err_set(ERR_DISK_FULL, "the disk is full"));
     site.oldest_ns = INT64_MAX;
+    site.was_brief = true;
     cr_assert_eq(rule_job_new(&request, &job), ERR_OK);
-    cr_assert_eq(query_rig_run_with(site.rig, job, request.now_ms * NS_PER_MS, watch, NULL, &out),
+    cr_assert_eq(query_rig_run_with(site.rig, job, request.now_ms * NS_PER_MS, watch, job, &out),
                  ERR_OK);
     memcpy(&site.outcome, out.data, sizeof site.outcome);
     if (site.outcome.is_decided) {

@@ -39,6 +39,57 @@ Test(alarm_state, a_value_holds_for_months_and_is_seldom_searched_for)
     cr_assert_str_eq(site.outcome.warnings, "");
 }
 
+Test(alarm_state, the_rows_of_one_device_are_read_from_its_shard_in_brief_steps)
+{
+    store_alarm(HOT ",\"tags\":{\"id\":\"a\"}");
+    for (int i = 0; i <= 10; i++) {
+        for (char id[] = "a"; id[0] <= 'h'; id[0]++)
+            write_at(id, i * 10 * SECOND, "temp=20");
+        site.requests = 0;
+        cr_assert_eq(phase_at(i * 10 * SECOND), RULE_INACTIVE);
+        cr_assert_eq(site.was_brief, i > 0, "only the first one reads checkpoints");
+        cr_assert(i == 0 || site.requests == 2 * 2 + 1);
+    }
+    for (int i = 1; i <= 300; i++)
+        write_at("a", 100 * SECOND + i, i == 7 ? "temp=300" : "temp=20");
+    cr_assert_eq(phase_at(110 * SECOND), RULE_FIRING);
+    cr_assert_not(site.was_brief);
+}
+
+/* A spike shows only in the reads that skip shards. Each series is new at some time, and most
+ * shards then have no other. Some spikes are followed by a row that is ahead of the evaluation. */
+Test(alarm_state, no_spike_is_missed_on_any_shard)
+{
+    uint64_t seed = seed_of_run("alarm_state shards");
+
+    for (int round = 0; round < seed_rounds(4); round++) {
+        query_rig_free(site.rig);
+        site.rig = query_rig_new(1 + (uint32_t)seed_below(&seed, 8));
+        fail_over();
+        write_at("other", 0, "temp=20");
+        store_alarm(HOT);
+        for (int64_t time_ms = 20 * SECOND; time_ms < 10 * MINUTE; time_ms += 20 * SECOND) {
+            char id[] = {(char)('a' + seed_below(&seed, 12)), '\0'};
+            struct rule_alert alert;
+
+            write_at(id, time_ms - 2 * SECOND, "temp=300");
+            write_at(id, time_ms - SECOND, "temp=20");
+            if (seed_below(&seed, 3) == 0)
+                write_at(id, time_ms + SECOND, "temp=20");
+            if (seed_below(&seed, 8) == 0)
+                query_rig_seal(site.rig);
+            if (seed_below(&seed, 8) == 0)
+                fail_over();
+            for (int later = 0; later <= 1; later++) {
+                (void)phase_at(time_ms + later * 10 * SECOND);
+                alert = alert_of(id);
+                cr_assert_eq(rule_state_phase(&alert), later ? RULE_INACTIVE : RULE_FIRING,
+                             "round %d at %" PRId64, round, time_ms);
+            }
+        }
+    }
+}
+
 Test(alarm_state, rows_from_the_future_are_reported_and_hide_nothing)
 {
     store_alarm(HOT);
