@@ -88,8 +88,8 @@ void io_answer(struct io *io, struct batch *batch, enum err code, const char *te
     pthread_mutex_lock(&io->mutex);
     io->batches_out++;
     keep_failure(io, code, text);
-    pthread_cond_broadcast(&io->changed);
     pthread_mutex_unlock(&io->mutex);
+    pthread_cond_broadcast(&io->changed);
 }
 
 /* The batch that these rows were taken from is not answered yet. So callers of io_flush() go on
@@ -173,9 +173,9 @@ struct io_silent io_silent_nodes(struct io *io)
 void io_linger(struct io *io, struct rows *rows)
 {
     pthread_mutex_lock(&io->mutex);
-    while (io->in_rows)
-        pthread_cond_wait(&io->changed, &io->mutex);
     io->rows = rows;
+    while (io->in_rows && !rows)
+        pthread_cond_wait(&io->changed, &io->mutex);
     pthread_mutex_unlock(&io->mutex);
 }
 
