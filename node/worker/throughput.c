@@ -7,6 +7,10 @@ enum {
     SLOW_MS = 250,
     SLOW_BYTES = 4096,
     BLOCKS_PER_WINDOW = 4,
+    /* Rows are measured before they are encoded, when numbers take ten times their final size. A
+     * quick shard gets the benefit of the doubt: even text then takes only about a second. */
+    QUICK_MS = 100,
+    QUICK_FACTOR = 8,
     BLOCK_BYTES_MIN = 2048,
     BACKLOG_PARTS = 32,    /* A block may be this part of those that wait before it. */
     EXTRAPOLATION_MAX = 8, /* A response says nothing about a block that is much larger. */
@@ -80,6 +84,8 @@ uint64_t throughput_block_bytes(const struct throughput *throughput, uint64_t qu
 
     if (is_overloaded(throughput, now_ms))
         return max_u64(share, BLOCK_BYTES_MIN);
+    if (share > THROUGHPUT_FIRST_BYTES && throughput->samples[0].took_ms < QUICK_MS)
+        share *= QUICK_FACTOR;
     return max_u64(max_u64(share, THROUGHPUT_FIRST_BYTES), queued / BACKLOG_PARTS);
 }
 

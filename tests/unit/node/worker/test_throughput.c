@@ -93,6 +93,14 @@ Test(throughput, after_two_slow_responses_a_block_that_cannot_arrive_in_time_is_
     cr_assert_lt(throughput_block_bytes(&throughput, 50000, now_ms), 10000);
 }
 
+Test(throughput, a_quick_shard_gets_blocks_whose_rows_take_more_than_its_window_in_memory)
+{
+    store(10000, 10);
+    cr_assert_gt(throughput_block_bytes(&throughput, 0, now_ms), throughput.window);
+    store(10000, 200);
+    cr_assert_lt(throughput_block_bytes(&throughput, 0, now_ms), throughput.window);
+}
+
 Test(throughput, a_write_without_memory_waits_for_half_of_the_longest_backlog)
 {
     cr_assert_eq(throughput_backlog_retry_ms(&backlog, now_ms), 0);
