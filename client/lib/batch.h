@@ -38,6 +38,15 @@ struct batch_member {
     uint32_t id; /* By which the block names it; BLOCK_ID_NONE: the block has its key. */
 };
 
+/** What a shard's responses say about its next batches. The I/O thread writes it, and all accesses
+ * are relaxed: a stale value costs only time. */
+struct batch_hints {
+    /* That of the valid series IDs. A batch of another one is encoded again before it is sent. */
+    _Atomic uint32_t generation;
+    _Atomic bool is_full;      /* The shard has rejected new series for a limit. */
+    _Atomic int64_t cutoff_ns; /* It has rejected rows before this time; INT64_MIN: none. */
+};
+
 struct batch {
     /* First, so that a pointer to the item is one to the batch. The I/O thread's. */
     struct sender_item item;
@@ -58,6 +67,7 @@ struct batch {
     struct batch_member *members; /* Owned: at least the series that the block names by ID. */
     uint32_t member_count;
     uint32_t generation; /* That of their IDs (names_id()). */
+    bool is_suspect;     /* By its shard's hints, its rows will be rejected. */
 
     /* For the I/O thread alone (batch_sender.c). */
     uint64_t deadline_ns;          /* When the caller stops waiting. */

@@ -14,7 +14,7 @@
  * not do. Only those rows are copied, and go to a thread of its own, the *pump*. It borrows the
  * client, so that it can wait without the lock, and meanwhile all other rows are queued for it too.
  *
- * Neither lock is held during a wait or a callback. `mutex` may be taken under `client_mutex`.
+ * Neither lock is held during a wait or a callback. `mutex` may be taken under rows_lock().
  */
 #include <errno.h>
 #include <semaphore.h>
@@ -57,9 +57,8 @@ struct millrace_messages {
     uint64_t timeout_ms;
     struct thread pump;
 
-    /* The I/O thread never takes this lock, which a busy caller holds most of the time. */
-    pthread_mutex_t client_mutex; /* Guards what follows, and the client unless it is borrowed. */
-    bool is_borrowed;             /* The pump uses the client without the lock. */
+    /* rows_lock() guards what follows, and the client unless it is borrowed. */
+    bool is_borrowed;    /* The pump uses the client without the lock. */
     size_t uncollected;  /* Messages without a waiter whose results were not collected yet. */
     size_t copied_bytes; /* The sum of `bytes` of the queued rows. */
     uint64_t accepted;   /* All messages since the client was opened. */
@@ -144,10 +143,10 @@ static size_t take_results(struct millrace_messages *messages, size_t *left,
     pthread_mutex_unlock(&messages->mutex);
     if (count == 0)
         return 0;
-    pthread_mutex_lock(&messages->client_mutex);
+    rows_lock(messages->client->rows);
     CHECK(messages->uncollected >= count);
     messages->uncollected -= count;
-    pthread_mutex_unlock(&messages->client_mutex);
+    rows_unlock(messages->client->rows);
     return count;
 }
 
@@ -191,7 +190,7 @@ static enum millrace_code write_row(struct millrace *m, const struct millrace_me
     return millrace_write(m, series, row->time_ns, row->values, row->value_count);
 }
 
-/* Write or fail a row, under client_mutex. False: that would need a wait, so the pump must do
+/* Write or fail a row, under rows_lock(). False: that would need a wait, so the pump must do
  * it. */
 static bool write_at_once(struct millrace_messages *messages, const struct millrace_message *row,
                           struct batch_tag tag)
@@ -211,9 +210,10 @@ static void set_borrowed(struct millrace_messages *messages, bool is_borrowed)
     CHECK(messages->is_borrowed != is_borrowed);
     messages->is_borrowed = is_borrowed;
     messages->client->never_waits = !is_borrowed;
+    rows_set_locked(messages->client->rows, !is_borrowed);
 }
 
-/* Write or fail a row, and wait for the site if necessary. The caller holds client_mutex, which is
+/* Write or fail a row, and wait for the site if necessary. The caller holds rows_lock(), which is
  * released meanwhile. */
 static void write_borrowed(struct millrace_messages *messages, const struct queued *queued,
                            bool is_late)
@@ -222,7 +222,7 @@ static void write_borrowed(struct millrace_messages *messages, const struct queu
     enum millrace_code code;
 
     set_borrowed(messages, true);
-    pthread_mutex_unlock(&messages->client_mutex);
+    rows_unlock(messages->client->rows);
     if (is_late)
         code =
             client_fail(messages->client,
@@ -232,7 +232,7 @@ static void write_borrowed(struct millrace_messages *messages, const struct queu
         code = write_row(messages->client, &queued->row, tag);
     if (code != MILLRACE_OK)
         fail(messages, tag, code);
-    pthread_mutex_lock(&messages->client_mutex);
+    rows_lock(messages->client->rows);
     set_borrowed(messages, false);
 }
 
@@ -243,12 +243,12 @@ static void pump_one(struct millrace_messages *messages, struct queued *queued)
     /* A waiter's row is gone as soon as it has its result. */
     bool is_copy = !queued->tag.pointer, is_late = clk_coarse_ms() > queued->deadline_ms;
 
-    pthread_mutex_lock(&messages->client_mutex);
+    rows_lock(messages->client->rows);
     /* The result may be collected before the copy is freed, and its caller may then send a row. */
     messages->copied_bytes -= queued->bytes;
     if (is_late || !write_at_once(messages, &queued->row, queued->tag))
         write_borrowed(messages, queued, is_late);
-    pthread_mutex_unlock(&messages->client_mutex);
+    rows_unlock(messages->client->rows);
     if (is_copy)
         free(queued);
 }
@@ -276,7 +276,7 @@ static void pump(void *arg)
     pthread_mutex_unlock(&messages->mutex);
 }
 
-/* Give a row to the pump, under client_mutex. */
+/* Give a row to the pump, under rows_lock(). */
 static void enqueue(struct millrace_messages *messages, struct queued *queued)
 {
     queued->deadline_ms = clk_coarse_ms() + messages->timeout_ms;
@@ -358,11 +358,11 @@ enum millrace_code millrace_messages_write(struct millrace_messages *messages,
     /* Other threads point into this stack. */
     pthread_setcancelstate(PTHREAD_CANCEL_DISABLE, &cancel);
     sem_init(&waiter.finished, 0, 0);
-    pthread_mutex_lock(&messages->client_mutex);
+    rows_lock(messages->client->rows);
     messages->accepted++;
     if (!write_at_once(messages, row, queued.tag))
         enqueue(messages, &queued);
-    pthread_mutex_unlock(&messages->client_mutex);
+    rows_unlock(messages->client->rows);
     while (sem_wait(&waiter.finished) != 0)
         CHECK(errno == EINTR);
     sem_destroy(&waiter.finished);
@@ -423,7 +423,7 @@ enum millrace_code millrace_messages_send(struct millrace_messages *messages,
     struct batch_tag tag = {.number = number};
     enum err err;
 
-    pthread_mutex_lock(&messages->client_mutex);
+    rows_lock(messages->client->rows);
     err = check_space(messages, RESULT_BYTES + size_of_strings(row));
     if (err == ERR_OK)
         err = reserve_result(messages);
@@ -431,7 +431,7 @@ enum millrace_code millrace_messages_send(struct millrace_messages *messages,
         err = enqueue_copy(messages, row, tag);
     messages->accepted += err == ERR_OK;
     messages->uncollected += err == ERR_OK;
-    pthread_mutex_unlock(&messages->client_mutex);
+    rows_unlock(messages->client->rows);
     return (enum millrace_code)err;
 }
 
@@ -441,11 +441,12 @@ enum millrace_code millrace_messages_send(struct millrace_messages *messages,
 static enum millrace_code free_messages(struct millrace_messages *messages,
                                         const struct err_note *result)
 {
+    if (messages->client)
+        rows_set_locked(messages->client->rows, false);
     (void)millrace_close(messages->client); /* Each row's error has been reported already. */
     message_results_fini(&messages->results);
     pthread_cond_destroy(&messages->work);
     pthread_mutex_destroy(&messages->mutex);
-    pthread_mutex_destroy(&messages->client_mutex);
     free(messages);
     return (enum millrace_code)err_restore(result);
 }
@@ -468,6 +469,7 @@ static enum err start(struct millrace_messages *messages, struct millrace_option
     err = (enum err)client_open_messages(&options, login, on_messages, &messages->client);
     if (err != ERR_OK)
         return err;
+    rows_set_locked(messages->client->rows, true);
     messages->timeout_ms = messages->client->timeout_ns / (uint64_t)NS_PER_MS;
     return thread_start(&messages->pump, "millrace-pump", 0, pump, messages);
 }
@@ -482,7 +484,6 @@ enum millrace_code millrace_messages_open(const struct millrace_options *options
     if (!messages)
         return (enum millrace_code)err_set(ERR_NO_MEMORY, "a client");
     messages->stop_at = UINT64_MAX;
-    pthread_mutex_init(&messages->client_mutex, NULL);
     pthread_mutex_init(&messages->mutex, NULL);
     thread_cond_init(&messages->work);
     err_save(&result, start(messages, *options, login));

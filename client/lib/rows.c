@@ -9,6 +9,7 @@
 #include "client/lib/wave.h"
 #include "storage/base/bytes.h"
 #include "storage/base/check.h"
+#include "storage/base/integers.h"
 #include "storage/block/block_builder.h"
 
 /* A builder is emptied when it has this many bytes, even if it has few rows: a block of long
@@ -44,10 +45,11 @@ struct queue {
     struct block_number numbers[QUEUE_FIELDS];
 };
 
+/* One of the two builders of a shard. */
 struct shard_rows {
     struct block_builder *builder; /* Owned. Made for the first row. */
-    /* Number of the current batch, from 1. A series' `place` is valid only for the batch in which
-     * it was given. */
+    /* Number of the current batch, from 1, and even if it is suspect. A series' `place` is valid
+     * only for the batch in which it was given. */
     uint32_t batch;
     /* Owned: the series in the builder, by their `place`. It moves into the batch. */
     struct batch_member *members;
@@ -69,13 +71,24 @@ struct shard_rows {
     uint64_t layout;
     uint64_t first_ns;
     size_t bytes;
+};
+
+struct shard_pair {
+    struct shard_rows usual, suspect;
+    /* What makes a row suspect (batch_hints). No row stops being so while `suspect` has any. */
+    int64_t cutoff_ns;
+    bool is_full;
     uint64_t in_flight; /* Rows of its batches that were not reported to rows_completed(). */
+    _Atomic uint32_t completed; /* Relaxed. Those that were, but still count as in flight. */
 };
 
 struct rows {
     struct rows_options options;
+    bool is_locked; /* The caller's thread has set it: see rows_set_locked(). */
+    /* Some shard has `completed` rows. It is set after them, and cleared before they are read. */
+    _Atomic bool has_completed;
     pthread_mutex_t mutex; /* Guards the members below. */
-    struct shard_rows *shards;
+    struct shard_pair *shards;
     uint32_t filled;  /* Number of builders that have rows. */
     size_t bytes;     /* Bytes in all builders. */
     uint32_t fullest; /* No builder has more rows. */
@@ -85,6 +98,7 @@ struct rows {
 };
 
 static enum err drain(struct rows *rows);
+static void settle(struct rows *rows);
 
 /* ---- Life ---------------------------------------------------------------------------------- */
 
@@ -103,10 +117,21 @@ enum err rows_new(const struct rows_options *options, struct rows **ret_rows)
         return err_set(ERR_NO_MEMORY, "rows of %u shards", (unsigned)options->shards);
     }
     for (uint32_t i = 0; i < options->shards; i++)
-        rows->shards[i].batch = 1; /* A new series has batch 0, so it is in none. */
+        rows->shards[i] = (struct shard_pair){/* A new series has batch 0, so it is in none. */
+                                              .usual.batch = 1,
+                                              .suspect.batch = 2,
+                                              .cutoff_ns = INT64_MIN};
     pthread_mutex_init(&rows->mutex, NULL);
     *ret_rows = rows;
     return ERR_OK;
+}
+
+static void free_builder(struct shard_rows *shard)
+{
+    block_builder_free(shard->builder);
+    free(shard->members);
+    free(shard->tags);
+    free(shard->tagged);
 }
 
 void rows_free(struct rows *rows)
@@ -114,14 +139,51 @@ void rows_free(struct rows *rows)
     if (!rows)
         return;
     for (uint32_t i = 0; i < rows->options.shards; i++) {
-        block_builder_free(rows->shards[i].builder);
-        free(rows->shards[i].members);
-        free(rows->shards[i].tags);
-        free(rows->shards[i].tagged);
+        free_builder(&rows->shards[i].usual);
+        free_builder(&rows->shards[i].suspect);
     }
     pthread_mutex_destroy(&rows->mutex);
     free(rows->shards);
     free(rows);
+}
+
+/* ---- The lock ------------------------------------------------------------------------------ */
+
+void rows_lock(struct rows *rows)
+{
+    pthread_mutex_lock(&rows->mutex);
+}
+
+/* Do what rows_completed() has left, unless the next holder of the lock will. */
+static inline void try_to_settle(struct rows *rows)
+{
+    while (atomic_load(&rows->has_completed) && pthread_mutex_trylock(&rows->mutex) == 0) {
+        settle(rows);
+        pthread_mutex_unlock(&rows->mutex);
+    }
+}
+
+void rows_unlock(struct rows *rows)
+{
+    pthread_mutex_unlock(&rows->mutex);
+    try_to_settle(rows);
+}
+
+void rows_set_locked(struct rows *rows, bool is_locked)
+{
+    rows->is_locked = is_locked;
+}
+
+static inline void enter(struct rows *rows)
+{
+    if (!rows->is_locked)
+        rows_lock(rows);
+}
+
+static inline void leave(struct rows *rows)
+{
+    if (!rows->is_locked)
+        rows_unlock(rows);
 }
 
 /* ---- Cutting ------------------------------------------------------------------------------- */
@@ -129,6 +191,13 @@ void rows_free(struct rows *rows)
 static uint32_t count_rows(const struct shard_rows *shard)
 {
     return shard->builder ? block_builder_rows(shard->builder) : 0;
+}
+
+/* When the shard's oldest row was taken; UINT64_MAX: it has none. */
+static uint64_t first_ns_of(const struct shard_pair *pair)
+{
+    return min_u64(count_rows(&pair->usual) > 0 ? pair->usual.first_ns : UINT64_MAX,
+                   count_rows(&pair->suspect) > 0 ? pair->suspect.first_ns : UINT64_MAX);
 }
 
 /* Encode the builder's rows. On a failure batch->entry stays NULL, and batch->failed has the
@@ -167,7 +236,7 @@ static void encode(struct shard_rows *shard, struct batch *batch)
 static void begin_batch(struct rows *rows, struct shard_rows *shard)
 {
     shard->member_count = shard->key_bytes = shard->fresh_count = 0;
-    shard->batch++;
+    shard->batch += 2;
     shard->run.rows = 0;
     rows->bytes -= shard->bytes;
     shard->bytes = 0;
@@ -176,15 +245,32 @@ static void begin_batch(struct rows *rows, struct shard_rows *shard)
 static void find_fullest(struct rows *rows)
 {
     rows->fullest = 0;
-    for (uint32_t i = 0; i < rows->options.shards; i++) {
-        if (count_rows(&rows->shards[i]) > rows->fullest)
-            rows->fullest = count_rows(&rows->shards[i]);
-    }
+    for (uint32_t i = 0; i < rows->options.shards; i++)
+        rows->fullest = max_u32(rows->fullest, max_u32(count_rows(&rows->shards[i].usual),
+                                                       count_rows(&rows->shards[i].suspect)));
 }
 
-static enum err cut(struct rows *rows, uint32_t at)
+static const struct batch_hints *hints_of(const struct rows *rows, uint32_t shard)
 {
-    struct shard_rows *shard = &rows->shards[at];
+    static const struct batch_hints none = {.cutoff_ns = INT64_MIN};
+
+    return rows->options.hints ? &rows->options.hints[shard] : &none;
+}
+
+static void follow_hints(struct shard_pair *pair, const struct batch_hints *hints)
+{
+    int64_t cutoff_ns = atomic_load_explicit(&hints->cutoff_ns, memory_order_relaxed);
+    bool is_empty = count_rows(&pair->suspect) == 0;
+
+    if (is_empty || cutoff_ns > pair->cutoff_ns)
+        pair->cutoff_ns = cutoff_ns;
+    if (is_empty || !pair->is_full)
+        pair->is_full = atomic_load_explicit(&hints->is_full, memory_order_relaxed);
+}
+
+static enum err cut_builder(struct rows *rows, uint32_t at, struct shard_rows *shard)
+{
+    struct shard_pair *pair = &rows->shards[at];
     struct batch *batch;
 
     if (count_rows(shard) == 0)
@@ -197,6 +283,7 @@ static enum err cut(struct rows *rows, uint32_t at)
     batch->rows = block_builder_rows(shard->builder);
     batch->points = block_builder_points(shard->builder);
     batch->first_ns = shard->first_ns;
+    batch->is_suspect = shard == &pair->suspect;
     encode(shard, batch);
     batch->tags = shard->tags;
     batch->tagged = shard->tagged;
@@ -215,16 +302,24 @@ static enum err cut(struct rows *rows, uint32_t at)
     shard->tagged = NULL;
     shard->tag_capacity = 0;
     shard->rows_before = batch->rows;
-    shard->in_flight += batch->rows;
+    pair->in_flight += batch->rows;
     if (rows->has_waves)
         wave_sent(&rows->wave, batch->rows);
     begin_batch(rows, shard);
+    follow_hints(pair, hints_of(rows, at));
     rows->filled--;
     /* A figure that is too high does no harm until it shortens the queue. */
     if (rows->fullest + QUEUE_ROWS > rows->options.batch_rows)
         find_fullest(rows);
     rows->options.on_batch(rows->options.ctx, batch);
     return ERR_OK;
+}
+
+static enum err cut(struct rows *rows, uint32_t at)
+{
+    enum err err = cut_builder(rows, at, &rows->shards[at].usual);
+
+    return err != ERR_OK ? err : cut_builder(rows, at, &rows->shards[at].suspect);
 }
 
 static enum err cut_all(struct rows *rows)
@@ -240,11 +335,11 @@ enum err rows_cut_all(struct rows *rows)
 {
     enum err err;
 
-    pthread_mutex_lock(&rows->mutex);
+    enter(rows);
     err = drain(rows);
     if (err == ERR_OK)
         err = cut_all(rows);
-    pthread_mutex_unlock(&rows->mutex);
+    leave(rows);
     return err;
 }
 
@@ -267,30 +362,36 @@ static inline void cut_due(struct rows *rows, const struct series *series)
         (void)(drain(rows) == ERR_OK && cut(rows, series->shard) == ERR_OK);
 }
 
-static bool is_held_back(const struct shard_rows *shard)
-{
-    return shard->in_flight == 0 && count_rows(shard) > 0;
-}
-
 static void cut_idle(struct rows *rows)
 {
     for (uint32_t i = 0; i < rows->options.shards && rows->filled > 0; i++)
-        if (is_held_back(&rows->shards[i]))
+        if (rows->shards[i].in_flight == 0)
             (void)cut(rows, i);
 }
 
-void rows_completed(struct rows *rows, uint32_t shard, uint32_t count)
+static void settle(struct rows *rows)
 {
-    pthread_mutex_lock(&rows->mutex);
     CHECK(rows->has_waves);
-    CHECK(rows->shards[shard].in_flight >= count);
-    rows->shards[shard].in_flight -= count;
-    wave_completed(&rows->wave, count);
+    (void)atomic_exchange(&rows->has_completed, false);
+    for (struct shard_pair *pair = rows->shards; pair < rows->shards + rows->options.shards;
+         pair++) {
+        uint32_t count = atomic_exchange_explicit(&pair->completed, 0, memory_order_relaxed);
+
+        CHECK(pair->in_flight >= count);
+        pair->in_flight -= count;
+        wave_completed(&rows->wave, count);
+    }
     if (!wave_is_gathering(&rows->wave)) {
         (void)drain(rows);
         cut_idle(rows);
     }
-    pthread_mutex_unlock(&rows->mutex);
+}
+
+void rows_completed(struct rows *rows, uint32_t shard, uint32_t count)
+{
+    atomic_fetch_add_explicit(&rows->shards[shard].completed, count, memory_order_relaxed);
+    atomic_store(&rows->has_completed, true);
+    try_to_settle(rows);
 }
 
 /* A shard with rows in flight keeps its others. Their caller goes on when the results arrive. */
@@ -299,8 +400,8 @@ static void cut_late_wave(struct rows *rows, uint64_t now_ns)
     uint64_t since_ns = UINT64_MAX;
 
     for (uint32_t i = 0; i < rows->options.shards; i++)
-        if (is_held_back(&rows->shards[i]) && rows->shards[i].first_ns < since_ns)
-            since_ns = rows->shards[i].first_ns;
+        if (rows->shards[i].in_flight == 0)
+            since_ns = min_u64(since_ns, first_ns_of(&rows->shards[i]));
     if (since_ns != UINT64_MAX && wave_check_late(&rows->wave, since_ns, now_ns))
         cut_idle(rows);
 }
@@ -310,9 +411,9 @@ static void cut_late_wave(struct rows *rows, uint64_t now_ns)
 static bool has_lingered(const struct rows *rows, uint32_t at, uint64_t now_ns)
 {
     const struct rows_options *options = &rows->options;
-    uint64_t due_ns = rows->shards[at].first_ns + options->linger_ns;
+    uint64_t first_ns = first_ns_of(&rows->shards[at]), due_ns = first_ns + options->linger_ns;
 
-    if (count_rows(&rows->shards[at]) == 0 || now_ns < due_ns)
+    if (first_ns == UINT64_MAX || now_ns < due_ns)
         return false;
     return now_ns >= due_ns + options->hold_ns || options->has_room(options->ctx, at);
 }
@@ -332,19 +433,34 @@ bool rows_linger(struct rows *rows, uint64_t now_ns)
             break; /* There is no memory. The rows stay, and the next tick tries again. */
     }
     left |= rows->filled > 0;
-    pthread_mutex_unlock(&rows->mutex);
+    rows_unlock(rows);
     return left;
 }
 
 /* ---- Adding -------------------------------------------------------------------------------- */
+
+static uint32_t generation_of(const struct rows *rows, const struct series *series)
+{
+    return atomic_load_explicit(&hints_of(rows, series->shard)->generation, memory_order_relaxed);
+}
+
+/* A series that may be new stays with the builder that has its last row, also if it gets an ID. */
+static inline bool is_suspect(const struct rows *rows, const struct shard_pair *pair,
+                              const struct row *row)
+{
+    const struct series *series = row->series;
+
+    return row->time_ns < pair->cutoff_ns ||
+           (pair->is_full && series->batch != pair->usual.batch &&
+            (series->batch == pair->suspect.batch ||
+             names_id(series, generation_of(rows, series)) == BLOCK_ID_NONE));
+}
 
 /* The builder has added the series, at the next place. */
 static inline void add_member(struct shard_rows *shard, struct series *series, uint32_t id)
 {
     if (shard->member_count + AHEAD < shard->member_capacity)
         __builtin_prefetch(&shard->members[shard->member_count + AHEAD], 1);
-    series->place = shard->member_count;
-    series->batch = shard->batch;
     shard->members[shard->member_count++] = (struct batch_member){series, id};
     shard->key_bytes += series->key_size;
 }
@@ -361,29 +477,58 @@ static enum err grow_members(struct shard_rows *shard)
     return ERR_OK;
 }
 
-/* Find the series in the builder, or add it. */
-static enum err place_series(struct shard_rows *shard, struct series *series,
-                             struct slice table_key)
+static enum err reserve_member(struct shard_rows *shard)
 {
-    uint32_t id = names_id(series, shard->generation);
-    uint32_t place = shard->member_count;
-    enum err err;
-
-    if (series->batch == shard->batch)
-        return ERR_OK;
     if (shard->key_bytes >= FORGOTTEN_IDS_KEY_BYTES)
-        return err_set(ERR_LIMIT, "the keys of %u series fill a batch", (unsigned)place);
-    if (place == shard->member_capacity && grow_members(shard) != ERR_OK)
-        return ERR_NO_MEMORY;
-    /* With an id the series' own key is not needed, which would be another cache miss. */
-    err = block_builder_add_series(shard->builder,
-                                   id == BLOCK_ID_NONE ? (const char *)series->key : table_key.data,
-                                   series->key_size, table_key.size, id, &place);
+        return err_set(ERR_LIMIT, "the keys of %u series fill a batch",
+                       (unsigned)shard->member_count);
+    return shard->member_count < shard->member_capacity ? ERR_OK : grow_members(shard);
+}
+
+/* Find the row's series in the usual builder, or add it. */
+static enum err place_series(struct shard_rows *shard, const struct row *row, uint32_t *ret_place)
+{
+    struct series *series = row->series;
+    uint32_t id = names_id(series, shard->generation);
+
+    if (series->batch != shard->batch) {
+        /* With an id the series' own key is not needed, which would be another cache miss. */
+        const void *key = id == BLOCK_ID_NONE ? (const void *)series->key : row->table_key.data;
+        enum err err = reserve_member(shard);
+
+        if (err == ERR_OK)
+            err = block_builder_add_series(shard->builder, key, series->key_size,
+                                           row->table_key.size, id, &series->place);
+        if (err != ERR_OK)
+            return err;
+        DCHECK(series->place == shard->member_count);
+        series->batch = shard->batch;
+        shard->fresh_count += id == BLOCK_ID_NONE;
+        add_member(shard, series, id);
+    }
+    *ret_place = series->place;
+    return ERR_OK;
+}
+
+/* The same for the suspect builder. The series' own place may be in use, so its key is searched. */
+static enum err place_suspect(struct shard_pair *pair, const struct row *row, uint32_t *ret_place)
+{
+    struct shard_rows *shard = &pair->suspect;
+    struct series *series = row->series;
+    enum err err = reserve_member(shard);
+
+    if (err == ERR_OK)
+        err =
+            block_builder_series(shard->builder, series->key, series->key_size, row->table_key.size,
+                                 key_hash(series->key, series->key_size), BLOCK_ID_NONE, ret_place);
     if (err != ERR_OK)
         return err;
-    DCHECK(place == shard->member_count);
-    shard->fresh_count += id == BLOCK_ID_NONE;
-    add_member(shard, series, id);
+    if (row->time_ns >= pair->cutoff_ns)
+        series->batch = shard->batch;
+    if (*ret_place == shard->member_count) {
+        shard->fresh_count++;
+        add_member(shard, series, BLOCK_ID_NONE);
+    }
     return ERR_OK;
 }
 
@@ -450,24 +595,25 @@ static inline void note_row(struct rows *rows, struct shard_rows *shard, uint32_
 
 static enum err put_row(struct rows *rows, struct shard_rows *shard, const struct row *row)
 {
-    uint32_t at;
+    struct shard_pair *pair = &rows->shards[row->series->shard];
+    uint32_t at, place = 0;
     enum err err = ERR_OK;
 
     shard->run.rows = 0;
-    if (shard->member_count == 0 && rows->options.generations)
-        shard->generation = atomic_load_explicit(&rows->options.generations[row->series->shard],
-                                                 memory_order_relaxed);
+    if (shard->member_count == 0)
+        shard->generation = generation_of(rows, row->series);
     if (!shard->builder)
         err = block_builder_new(&shard->builder);
     if (err == ERR_OK)
-        err = place_series(shard, row->series, row->table_key);
+        err = shard == &pair->usual ? place_series(shard, row, &place)
+                                    : place_suspect(pair, row, &place);
     if (err != ERR_OK)
         return err;
     at = block_builder_rows(shard->builder);
     if (rows->options.keep_tags && at == shard->tag_capacity)
         err = grow_tags(shard);
     if (err == ERR_OK)
-        err = block_builder_row(shard->builder, row->series->place, row->time_ns);
+        err = block_builder_row(shard->builder, place, row->time_ns);
     if (err != ERR_OK)
         return err;
     err = row->fields ? put_fields(shard->builder, row->fields, row->count)
@@ -486,21 +632,37 @@ static enum err put_row(struct rows *rows, struct shard_rows *shard, const struc
     return ERR_OK;
 }
 
+static struct shard_rows *builder_for(const struct rows *rows, struct shard_pair *pair,
+                                      const struct row *row)
+{
+    return is_suspect(rows, pair, row) ? &pair->suspect : &pair->usual;
+}
+
+/* Suspect rows are few, and wait for others unless their own builder is full. */
+static enum err cut_full(struct rows *rows, uint32_t at, struct shard_rows *shard)
+{
+    if (rows->has_waves && wave_is_gathering(&rows->wave))
+        return cut_all(rows);
+    return shard == &rows->shards[at].usual ? cut_builder(rows, at, shard) : cut(rows, at);
+}
+
 /* A row without strings fits an empty block, so it only fails for lack of memory. */
 static enum err add_row(struct rows *rows, uint32_t at, const struct row *row)
 {
-    struct shard_rows *shard = &rows->shards[at];
+    struct shard_pair *pair = &rows->shards[at];
+    struct shard_rows *shard = builder_for(rows, pair, row);
     size_t bytes;
     enum err err = put_row(rows, shard, row);
 
     if (err == ERR_LIMIT || err == ERR_TYPE_CONFLICT) {
         /* The block has no room for another series, table or field, or has the field with a type
          * that the site has freed since. Begin a new one. */
-        if (count_rows(shard) == 0) { /* What refused rows have left fills it. */
+        err = cut(rows, at);
+        shard = builder_for(rows, pair, row);
+        if (err == ERR_OK && shard->builder) { /* What refused rows have left may fill it. */
             block_builder_reset(shard->builder);
             begin_batch(rows, shard);
         }
-        err = cut(rows, at);
         if (err == ERR_OK)
             err = put_row(rows, shard, row);
     }
@@ -512,7 +674,7 @@ static enum err add_row(struct rows *rows, uint32_t at, const struct row *row)
     /* The row was taken in any case. If the cut fails for lack of memory, a later row tries
      * again. */
     if (block_builder_rows(shard->builder) >= rows->options.batch_rows || bytes >= BATCH_BYTES_MAX)
-        (void)(rows->has_waves && wave_is_gathering(&rows->wave) ? cut_all(rows) : cut(rows, at));
+        (void)cut_full(rows, at, shard);
     if (rows->bytes > rows->options.bytes_max)
         cut_all(rows);
     return ERR_OK;
@@ -525,7 +687,7 @@ enum err rows_add(struct rows *rows, struct series *series, const struct table *
     struct slice key = {(const char *)table->key, table->key_size};
     enum err err;
 
-    pthread_mutex_lock(&rows->mutex);
+    enter(rows);
     err = drain(rows);
     wave_add(&rows->wave); /* The row may leave before add_row() returns. */
     if (err == ERR_OK)
@@ -535,7 +697,7 @@ enum err rows_add(struct rows *rows, struct series *series, const struct table *
         wave_withdraw(&rows->wave);
     else if (rows->has_waves)
         cut_due(rows, series);
-    pthread_mutex_unlock(&rows->mutex);
+    leave(rows);
     return err;
 }
 
@@ -543,14 +705,17 @@ enum err rows_add(struct rows *rows, struct series *series, const struct table *
 
 /* add_row() for a row like the previous one of its shard, which needs no memory and does not fill
  * the batch. False: it is not such a row, and nothing has changed. */
-static inline bool add_similar_row(struct rows *rows, struct shard_rows *shard,
+static inline bool add_similar_row(struct rows *rows, struct shard_pair *pair,
                                    const struct row *row)
 {
+    struct shard_rows *shard = &pair->usual;
     struct series *series = row->series;
     bool is_new = series->batch != shard->batch;
     uint32_t place = is_new ? shard->member_count : series->place, at = count_rows(shard);
     uint32_t id = names_id(series, shard->generation);
 
+    if (is_suspect(rows, pair, row))
+        return false;
     if (is_new && (id == BLOCK_ID_NONE || place == shard->member_capacity ||
                    shard->key_bytes >= FORGOTTEN_IDS_KEY_BYTES))
         return false;
@@ -567,8 +732,11 @@ static inline bool add_similar_row(struct rows *rows, struct shard_rows *shard,
     shard->run.rows--;
     block_builder_run_row(shard->builder, place, id, row->time_ns, row->numbers,
                           (uint32_t)row->count);
-    if (is_new)
+    if (is_new) {
+        series->place = place;
+        series->batch = shard->batch;
         add_member(shard, series, id);
+    }
     note_row(rows, shard, at, row);
     return true;
 }
@@ -625,7 +793,7 @@ enum err rows_queue(struct rows *rows, struct series *series, const struct table
     __builtin_prefetch(series, 1);
     if (count > QUEUE_FIELDS)
         return rows_add(rows, series, table, time_ns, fields, count, tag);
-    pthread_mutex_lock(&rows->mutex);
+    enter(rows);
     if (queue->end == QUEUE_ROWS || queue->field_count + count > QUEUE_FIELDS)
         err = drain(rows);
     if (err == ERR_OK) {
@@ -647,6 +815,6 @@ enum err rows_queue(struct rows *rows, struct series *series, const struct table
             drain(rows) != ERR_OK)
             rows->options.on_rows(rows->options.ctx);
     }
-    pthread_mutex_unlock(&rows->mutex);
+    leave(rows);
     return err;
 }

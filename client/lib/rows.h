@@ -12,8 +12,13 @@
  * from. The I/O thread does so when the oldest row has waited for `linger_ns`, but not while the
  * batch would only join a queue. So batches grow with the time that an acknowledgment takes.
  *
- * One lock guards the builders. The caller's thread rarely waits for it, since the I/O thread gives
- * up if it is taken.
+ * A block is rejected as a whole, so one bad row would have thousands encoded and sent again. Once
+ * a shard has rejected rows as too old or above a limit, similar rows are therefore *suspect*, and
+ * go to a second builder. The shard still decides on them. Its batch follows that of the first
+ * builder, and no later row of the same series and time goes to the first one meanwhile.
+ *
+ * One lock guards the builders. A busy caller holds it most of the time, so the I/O thread never
+ * waits for it: it gives up, or leaves its work to the holder.
  */
 #ifndef CLIENT_LIB_ROWS_H
 #define CLIENT_LIB_ROWS_H
@@ -30,8 +35,7 @@ struct rows_options {
     uint64_t linger_ns;
     /* When the rows that are not encoded yet exceed this, all builders are emptied. */
     size_t bytes_max;
-    /* Borrowed: for each shard, the generation of its valid series IDs. NULL: that is always 0. */
-    const _Atomic uint32_t *generations;
+    const struct batch_hints *hints; /* Borrowed: one for each shard, or NULL. */
     uint64_t hold_ns; /* How much longer than `linger_ns` rows wait for a busy shard. */
     bool keep_tags;   /* Whether to fill in batch.tags. */
     /* Takes over a batch. For each shard, batches come in the order in which they were cut. Called
@@ -46,6 +50,12 @@ struct rows_options {
 
 MUST_CHECK enum err rows_new(const struct rows_options *options, struct rows **ret_rows);
 void rows_free(struct rows *rows); /* Drops rows that are not in a batch yet. NULL is allowed. */
+
+/** Take or release the lock, for callers on several threads, who would otherwise need another. */
+void rows_lock(struct rows *rows);
+void rows_unlock(struct rows *rows);
+/** Whether the functions for the caller's thread are called under that lock from now on. */
+void rows_set_locked(struct rows *rows, bool is_locked);
 
 /**
  * Add one row. Fields have their decided types (names.h). Caller's thread.

@@ -299,7 +299,7 @@ static void store(struct fake_site *site, struct fake_conn *conn, uint64_t reque
     }
 }
 
-/* True: refused. What is stored is answered with a break of the connection now and then. */
+/* True: refused. */
 static bool refuse_old(struct fake_site *site, struct fake_conn *conn, uint64_t request,
                        const uint8_t *entry, size_t size)
 {
@@ -310,7 +310,7 @@ static bool refuse_old(struct fake_site *site, struct fake_conn *conn, uint64_t 
 
     if (block_view(entry + sizeof(struct entry_header), size - sizeof(struct entry_header), true,
                    &view) != ERR_OK ||
-        view.header.time_min_ns >= site->cutoff_ns)
+        view.header.rows == 0 || view.header.time_min_ns >= site->cutoff_ns)
         return false;
     message_put_error(&error, &payload);
     reply(conn, FRAME_ERROR, request, &payload);
@@ -371,9 +371,10 @@ static void take_write(struct fake_site *site, struct fake_conn *conn, uint64_t 
         reply_error(conn, request, ERR_TYPE_CONFLICT, 0, 0, "a field was dropped");
         break;
     case FAKE_TOO_OLD:
+    case FAKE_TOO_OLD_OR_CLOSE:
         if (!refuse_old(site, conn, request, entry, size))
             store(site, conn, request, &header, entry,
-                  site->writes % 5 == 0 ? FAKE_STORE_AND_CLOSE : FAKE_STORE);
+                  deed == FAKE_TOO_OLD ? FAKE_STORE : FAKE_STORE_AND_CLOSE);
         break;
     case FAKE_FORGET:
         fake_store_forget(&site->store, header.shard);

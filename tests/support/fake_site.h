@@ -23,19 +23,20 @@ enum { FAKE_NODES_MAX = 3 };
 
 /* What to do with a WRITE that the leader of its shard got. */
 enum fake_deed {
-    FAKE_STORE,           /* As it should be. */
-    FAKE_STORE_AND_CLOSE, /* Stored, and the connection closes before the answer. */
-    FAKE_STORE_SILENTLY,  /* Stored, never answered. */
-    FAKE_HOLD,            /* Stored; answered after the next write of this connection. */
-    FAKE_CLOSE,           /* Lost: the connection closes. */
-    FAKE_IGNORE,          /* Lost: never answered. */
-    FAKE_BUSY,            /* Refused for now. */
-    FAKE_REFUSE,          /* Refused for good: invalid. */
-    FAKE_DENY,            /* Refused for good: the client has no right. */
-    FAKE_CONFLICT,        /* Refused for good: a type conflict. */
-    FAKE_TOO_OLD,         /* Refused if it has a row before fake_site_keep_from(), else stored. */
-    FAKE_FORGET,          /* The producer is forgotten first, then the rules apply. */
-    FAKE_FORGET_SERIES,   /* Likewise for a third of the series. */
+    FAKE_STORE,            /* As it should be. */
+    FAKE_STORE_AND_CLOSE,  /* Stored, and the connection closes before the answer. */
+    FAKE_STORE_SILENTLY,   /* Stored, never answered. */
+    FAKE_HOLD,             /* Stored; answered after the next write of this connection. */
+    FAKE_CLOSE,            /* Lost: the connection closes. */
+    FAKE_IGNORE,           /* Lost: never answered. */
+    FAKE_BUSY,             /* Refused for now. */
+    FAKE_REFUSE,           /* Refused for good: invalid. */
+    FAKE_DENY,             /* Refused for good: the client has no right. */
+    FAKE_CONFLICT,         /* Refused for good: a type conflict. */
+    FAKE_TOO_OLD,          /* Refused if it has a row before fake_site_keep_from(), else stored. */
+    FAKE_TOO_OLD_OR_CLOSE, /* The same, but like FAKE_STORE_AND_CLOSE if it is stored. */
+    FAKE_FORGET,           /* The producer is forgotten first, then the rules apply. */
+    FAKE_FORGET_SERIES,    /* Likewise for a third of the series. */
 };
 
 enum { FAKE_SILENCE = ERR_COUNT };

@@ -443,7 +443,7 @@ static enum fake_deed keep_young(void *ctx, uint64_t at, const struct entry_head
 {
     (void)ctx;
     (void)header;
-    return at % 11 == 10 ? FAKE_BUSY : FAKE_TOO_OLD;
+    return at % 11 == 10 ? FAKE_BUSY : at % 5 == 4 ? FAKE_TOO_OLD_OR_CLOSE : FAKE_TOO_OLD;
 }
 
 /* Row N has a time that has nothing to do with N, so each batch has old rows and young ones. */
@@ -502,6 +502,46 @@ Test(batch_sender, leaves_rows_behind_that_are_too_old_and_stores_the_others_onc
     cr_assert_eq(millrace_flush(m, 20000), MILLRACE_TOO_OLD);
     cr_assert_eq(ledger.answers[49], 2);
     cr_assert_eq(millrace_close(m), MILLRACE_OK);
+    fake_site_stop(site);
+}
+
+static enum fake_deed always_keep_young(void *ctx, uint64_t at, const struct entry_header *header)
+{
+    (void)ctx;
+    (void)at;
+    (void)header;
+    return FAKE_TOO_OLD;
+}
+
+Test(batch_sender, sends_good_rows_once_after_it_has_learned_the_cutoff_and_lets_the_site_decide)
+{
+    enum { LEARNED = 1000, EXTENDED = 4000, CUTOFF = ROWS / 20 };
+    struct fake_site *site =
+        fake_site_start(2, 2, &(struct fake_script){.on_write = always_keep_young});
+    struct millrace *m = open_client(site, 20000);
+    struct millrace_counts before, after;
+
+    fake_site_keep_from(site, CUTOFF);
+    for (uint32_t row = 0; row < LEARNED; row += LEARNED / 4) {
+        write_scattered(m, row, row + LEARNED / 4);
+        cr_assert_eq(millrace_flush(m, 20000), MILLRACE_TOO_OLD);
+    }
+    millrace_counts(m, &before);
+    write_scattered(m, LEARNED, EXTENDED);
+    cr_assert_eq(millrace_flush(m, 20000), MILLRACE_TOO_OLD);
+    millrace_counts(m, &after);
+    cr_assert_eq(after.retries, before.retries);
+
+    fake_site_keep_from(site, INT64_MIN);
+    write_scattered(m, EXTENDED, ROWS);
+    cr_assert_eq(millrace_close(m), MILLRACE_OK);
+    for (uint32_t row = 0; row < ROWS; row++) {
+        bool old = row < EXTENDED && scattered_time(row) < CUTOFF;
+
+        cr_assert_eq(ledger.answers[row], 1, "row %u", (unsigned)row);
+        cr_assert_eq(ledger.codes[row], old ? MILLRACE_TOO_OLD : MILLRACE_OK);
+        cr_assert_eq(fake_site_stored(site, row), !old, "row %u", (unsigned)row);
+    }
     fake_site_stop(site);
 }
 

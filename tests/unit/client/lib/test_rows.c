@@ -44,7 +44,7 @@ uint64_t uv_hrtime(void)
     return now_ns;
 }
 
-static _Atomic uint32_t generations[SHARDS];
+static struct batch_hints hints[SHARDS];
 
 /* Every second series has an id. */
 static void writer_init(struct writer *writer, uint32_t batch_rows)
@@ -53,7 +53,7 @@ static void writer_init(struct writer *writer, uint32_t batch_rows)
                                    .batch_rows = batch_rows,
                                    .linger_ns = LINGER_NS,
                                    .bytes_max = SIZE_MAX,
-                                   .generations = generations,
+                                   .hints = hints,
                                    .hold_ns = HOLD_NS,
                                    .keep_tags = true,
                                    .on_batch = on_batch,
@@ -410,7 +410,7 @@ Test(rows, a_batch_has_the_ids_of_one_generation)
                                   names_table(writer.names, series[i]->table), 1, &field, 1,
                                   (struct batch_tag){0}),
                          ERR_OK);
-            generations[series[0]->shard] = 1;
+            hints[series[0]->shard].generation = 1;
             names_set_id(series[1], 1, 0);
         }
         cr_assert_eq(rows_cut_all(writer.rows), ERR_OK);
@@ -425,5 +425,59 @@ Test(rows, a_batch_has_the_ids_of_one_generation)
         names_set_id(series[0], 0, 0);
         names_set_id(series[1], 1, 0);
     }
+    writer_fini(&writer);
+}
+
+enum { TIMES = 8, SOME_SERIES = 30 };
+
+/* Check that rows of one series and time come in the order of their numbers. Returns their count. */
+static uint32_t take_in_order(struct writer *writer, uint64_t last[SOME_SERIES][TIMES],
+                              uint32_t *suspects)
+{
+    uint32_t rows = 0;
+
+    for (struct batch *batch; (batch = batch_list_take(&writer->batches)); batch_free(batch)) {
+        for (const struct batch_row *row = batch->tagged; row < batch->tagged + batch->rows;
+             row++) {
+            uint64_t *before = &last[row->series - names_series_at(writer->names, 0)][row->time_ns];
+
+            cr_assert_gt(row->number, *before);
+            *before = row->number;
+        }
+        rows += batch->rows;
+        *suspects += batch->is_suspect ? batch->rows : 0;
+    }
+    return rows;
+}
+
+Test(rows, of_one_series_and_time_keep_their_order_however_the_hints_change)
+{
+    enum { ROWS = 100000 };
+    static uint64_t last[SOME_SERIES][TIMES];
+    struct line_field field = {.name = {"v", 1}, .type = FIELD_INT};
+    uint64_t seed = seed_of_run("rows");
+    uint32_t rows = 0, suspects = 0;
+    struct writer writer;
+
+    writer_init(&writer, 20);
+    for (uint64_t number = 1; number <= ROWS; number++) {
+        uint32_t at = (uint32_t)seed_below(&seed, SOME_SERIES);
+        struct series *series = names_series_at(writer.names, at);
+
+        if (seed_below(&seed, 10) == 0) {
+            hints[series->shard].cutoff_ns = (int64_t)seed_below(&seed, TIMES / 2);
+            hints[series->shard].is_full = seed_below(&seed, 2) == 0;
+            names_set_id(series, 0, seed_below(&seed, 4) == 0 ? BLOCK_ID_NONE : at);
+        }
+        cr_assert_eq(rows_queue(writer.rows, series, names_table_of(writer.names, at),
+                                (int64_t)seed_below(&seed, TIMES), &field, 1, 0,
+                                (struct batch_tag){.number = number}),
+                     ERR_OK);
+        if (number == ROWS || seed_below(&seed, 300) == 0)
+            cr_assert_eq(rows_cut_all(writer.rows), ERR_OK);
+        rows += take_in_order(&writer, last, &suspects);
+    }
+    cr_assert_eq(rows, ROWS);
+    cr_assert(suspects > ROWS / 10 && suspects < ROWS / 2, "%u", suspects);
     writer_fini(&writer);
 }
