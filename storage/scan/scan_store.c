@@ -184,6 +184,9 @@ enum err scan_store_gather(struct scan_store *store, uint32_t column, const uint
     fill_nulls(store, field);
     from_present = field->present;
     from_bits = field->bits;
+    /* The order jumps between series, which the CPU does not foresee. */
+    for (uint32_t row = 0; row < store->rows && count > store->rows / 4; row += 8)
+        __builtin_prefetch(from_bits + row, 0, 2);
     if (memchr(from_present, 0, store->rows) == NULL) {
         memset(present, 1, count);
         for (uint32_t i = 0; i < count; i++)

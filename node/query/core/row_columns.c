@@ -8,6 +8,8 @@ enum {
     BUFFER_FIRST = 4096,
     DICTIONARY_MAX = 2 << 20, /* The limit for the entries, and for their text, in bytes. */
     STRINGS_MAX = 256 * 1024,
+    MERGED_ROWS_MAX = 1024, /* The most rows in a run that has several slices. */
+    SLOTS = 128,
 };
 
 static const char WHAT[] = "a run of rows";
@@ -21,6 +23,17 @@ struct buffer {
 struct entry {
     uint64_t serial, first_row; /* Its owner: the slice, and the series in it. */
     uint64_t places[];          /* For each tag, a range of the dictionary's text. */
+};
+
+/* The picks of a run by slice, so that each column of a slice is found once and read in order. */
+struct merged {
+    uint32_t count;
+    struct stretch {
+        const struct row_slice *slice;
+        uint32_t row; /* Its rows in the slice are consecutive from this one on. */
+        uint16_t count, first;
+    } stretches[MERGED_ROWS_MAX];
+    uint16_t targets[MERGED_ROWS_MAX]; /* From `first` on, the rows of a stretch in the run. */
 };
 
 struct row_columns {
@@ -275,19 +288,70 @@ static void copy_field(const struct column *column, uint32_t row, uint32_t count
         points->bits[i] = points_cast(column->type, points->type, points->bits[i]);
 }
 
-static void gather_numbers(const struct row_pick *picks, uint32_t count, uint32_t field,
+static void find_stretches(const struct row_pick *picks, uint32_t count, struct merged *merged)
+{
+    uint16_t latest[SLOTS] = {0}; /* By serial number of a slice, its latest stretch. */
+    uint16_t stretch_of[MERGED_ROWS_MAX], first = 0;
+
+    merged->count = 0;
+    for (uint32_t i = 0; i < count; i++) {
+        uint16_t *slot = &latest[picks[i].slice->serial % SLOTS];
+        struct stretch *stretch = &merged->stretches[*slot];
+
+        if (i == 0 || stretch->slice != picks[i].slice ||
+            stretch->row + stretch->count != picks[i].row) {
+            *slot = (uint16_t)merged->count++;
+            stretch = &merged->stretches[*slot];
+            *stretch = (struct stretch){.slice = picks[i].slice, .row = picks[i].row};
+        }
+        stretch->count++;
+        stretch_of[i] = *slot;
+    }
+    for (uint32_t i = 0; i < merged->count; i++)
+        merged->stretches[i].first = first += merged->stretches[i].count;
+    for (uint32_t i = count; i-- > 0;)
+        merged->targets[--merged->stretches[stretch_of[i]].first] = (uint16_t)i;
+}
+
+/* Slices are too large for the cache, and too many are read at once for the CPU to foresee it. So
+ * fetch the values that the next run is likely to need. */
+static void scatter(const struct merged *merged, const struct stretch *stretch,
+                    const struct column *column, uint64_t *restrict bits)
+{
+    const uint64_t *restrict values = column->values + stretch->row;
+    const uint16_t *targets = merged->targets + stretch->first;
+    uint32_t count = stretch->count;
+    uint32_t ahead = min_u32(2 * count, stretch->slice->columns.rows - stretch->row);
+
+    for (uint32_t i = count; i < ahead; i += 8)
+        __builtin_prefetch(values + i, 0, 2);
+    for (uint32_t i = count; i < ahead; i += 64)
+        __builtin_prefetch(column->present + stretch->row + i, 0, 2);
+    for (uint32_t i = 0; i < count; i++)
+        bits[targets[i]] = values[i];
+}
+
+static void gather_numbers(const struct merged *merged, uint32_t count, uint32_t field,
                            const struct points to)
 {
-    for (uint32_t i = 0; i < count; i++) {
-        const struct column *column = column_of(picks[i].slice, field);
+    memset(to.present, 1, count);
+    for (const struct stretch *stretch = merged->stretches;
+         stretch < merged->stretches + merged->count; stretch++) {
+        const struct column *column = column_of(stretch->slice, field);
+        const uint16_t *targets = merged->targets + stretch->first;
 
-        if (column != NULL && column->type == to.type) {
-            to.bits[i] = column->values[picks[i].row];
-            to.present[i] = column->present[picks[i].row];
-        } else {
-            copy_field(column, picks[i].row, 1,
-                       &(struct points){to.type, to.bits + i, to.present + i, NULL});
+        if (column == NULL || column->type != to.type) {
+            for (uint32_t i = 0; i < stretch->count; i++)
+                copy_field(
+                    column, stretch->row + i, 1,
+                    &(struct points){to.type, to.bits + targets[i], to.present + targets[i], NULL});
+            continue;
         }
+        scatter(merged, stretch, column, to.bits);
+        if (memchr(column->present + stretch->row, 0, stretch->count) == NULL)
+            continue;
+        for (uint32_t i = 0; i < stretch->count; i++)
+            to.present[targets[i]] = column->present[stretch->row + i];
     }
 }
 
@@ -310,8 +374,18 @@ static void gather_strings(struct row_columns *columns, const struct row_pick *p
 static void gather(struct row_columns *columns, const struct row_pick *picks, uint32_t count,
                    bool consecutive)
 {
-    for (uint32_t i = 0; i < count; i++)
-        columns->words[i] = picks[i].slice->columns.columns[ORDER_TIME].values[picks[i].row];
+    struct merged merged;
+
+    if (consecutive)
+        memcpy(columns->words, picks->slice->columns.columns[ORDER_TIME].values + picks->row,
+               count * sizeof *columns->words);
+    else
+        find_stretches(picks, count, &merged);
+    for (uint32_t i = 0; !consecutive && i < merged.count; i++) {
+        const struct stretch *stretch = &merged.stretches[i];
+
+        scatter(&merged, stretch, &stretch->slice->columns.columns[ORDER_TIME], columns->words);
+    }
     for (uint32_t i = 0, tag = 0; i < columns->count; i++) {
         const struct row_column *wanted = &columns->wanted[i];
         struct points *points = &columns->points[i];
@@ -328,7 +402,7 @@ static void gather(struct row_columns *columns, const struct row_pick *picks, ui
         else if (wanted->type == FIELD_STRING)
             gather_strings(columns, picks, count, wanted->field, points);
         else
-            gather_numbers(picks, count, wanted->field, *points);
+            gather_numbers(&merged, count, wanted->field, *points);
     }
 }
 
@@ -350,6 +424,7 @@ enum err row_columns_gather(struct row_columns *columns, const struct row_pick *
         count = found;
     }
     consecutive = count_consecutive(picks, count);
+    count = max_u32(consecutive, min_u32(count, MERGED_ROWS_MAX));
     if (consecutive < count && columns->string_count > 0)
         count = (uint32_t)max_u64(consecutive, reserve_strings(columns, picks, count));
     gather(columns, picks, count, count == consecutive);
