@@ -395,6 +395,7 @@ static enum err send_page(struct reading *reading, struct uplink_place *place)
     struct changes_page page = {
         .table = place->table,
         .bytes = uplink_plan_page_bytes(target_capacity(sender->target), reading->live),
+        .by_values = true,
         .on_part = write_part,
         .ctx = reading};
     enum err err = list_tables(reading);
