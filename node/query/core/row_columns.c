@@ -347,7 +347,8 @@ static void gather_numbers(const struct merged *merged, uint32_t count, uint32_t
                     &(struct points){to.type, to.bits + targets[i], to.present + targets[i], NULL});
             continue;
         }
-        scatter(merged, stretch, column, to.bits);
+        if (memchr(column->present + stretch->row, 1, stretch->count) != NULL)
+            scatter(merged, stretch, column, to.bits);
         if (memchr(column->present + stretch->row, 0, stretch->count) == NULL)
             continue;
         for (uint32_t i = 0; i < stretch->count; i++)
