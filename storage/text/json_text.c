@@ -181,6 +181,17 @@ static bool ends_word(char c)
     return (unsigned char)c <= ' ' || marks[(unsigned char)c];
 }
 
+/* How many of the next eight bytes are digits, points or minus signs, as far as they go. */
+static inline size_t count_numeric(const char *at)
+{
+    const uint64_t ones = UINT64_C(0x0101010101010101);
+    uint64_t word;
+
+    memcpy(&word, at, sizeof word);
+    word = ((word - ones * '-') | (word + ones * (0x7f - '9')) | word) & ones << 7;
+    return word != 0 ? (size_t)__builtin_ctzll(word) / 8 : 8;
+}
+
 enum err json_text_scalar(struct json_text *json, struct slice *ret_text)
 {
     char *scratch = json->scratch;
@@ -191,7 +202,9 @@ enum err json_text_scalar(struct json_text *json, struct slice *ret_text)
 
         return err == ERR_OK && json->as_bytes ? narrow(json, scratch, ret_text) : err;
     }
-    for (start = at = json->at; at < json->end && !ends_word(*at);)
+    start = json->at;
+    at = start + (json->end - start >= 8 ? count_numeric(start) : 0);
+    while (at < json->end && !ends_word(*at))
         at++;
     json->at = at;
     *ret_text = (struct slice){start, (size_t)(at - start)};

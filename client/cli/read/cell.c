@@ -11,7 +11,7 @@
 #define SIGN_BIT      (UINT64_C(1) << 63)
 
 enum {
-    QUICK_SIZE_MAX = 24, /* A longer number may be too long to be read. */
+    PLAIN_SIZE_MAX = 24, /* A longer number may be too long to be read. */
     FLOAT_DIGITS = 15,   /* A float holds every integer of this many digits. */
     GROUPS_MAX = 4,      /* More groups are rarely an amount. */
 };
@@ -27,15 +27,6 @@ bool cell_among(struct slice text, const char *words)
         if ((size_t)(end - words) == text.size && strncasecmp(words, text.data, text.size) == 0)
             return true;
     return false;
-}
-
-struct slice cell_trim(struct slice text)
-{
-    while (text.size > 0 && (text.data[0] == ' ' || text.data[0] == '\t'))
-        text = (struct slice){text.data + 1, text.size - 1};
-    while (text.size > 0 && (text.data[text.size - 1] == ' ' || text.data[text.size - 1] == '\t'))
-        text.size--;
-    return text;
 }
 
 /* ---- Digits -------------------------------------------------------------------------------- */
@@ -127,19 +118,61 @@ static size_t skip_digits(struct slice text, size_t at)
     return at;
 }
 
-/* A survey looks at each cell, so the usual numbers are not converted. CELL_TEXT: it is none. */
-static enum cell_look look_quickly(struct slice text)
+/* Load 1 to 8 bytes as the values of digits, the first in the lowest byte. */
+static inline uint64_t load_digits(const char *data, size_t size)
 {
-    size_t first = text.size > 0 && *text.data == '-', mark = skip_digits(text, first);
+    const uint8_t *bytes = (const uint8_t *)data;
+    uint32_t low, high;
+    uint64_t word;
 
-    if (mark == first || text.size > QUICK_SIZE_MAX)
-        return CELL_TEXT;
-    if (mark == text.size)
-        return CELL_WHOLE;
+    if (size >= 4) {
+        memcpy(&low, bytes, 4);
+        memcpy(&high, bytes + size - 4, 4);
+        word = low | (uint64_t)high << 8 * (size - 4);
+    } else {
+        word = bytes[0] | (uint64_t)bytes[size / 2] << 8 * (size / 2) |
+               (uint64_t)bytes[size - 1] << 8 * (size - 1);
+    }
+    return word ^ DECIMAL_ZEROS >> (64 - 8 * size);
+}
+
+/* The lengths of readings vary, so a loop over their bytes would be mispredicted. */
+struct cell_plain cell_scan(struct slice text, bool converts)
+{
+    static const double powers[2][8] = {{1, 1e1, 1e2, 1e3, 1e4, 1e5, 1e6, 1e7},
+                                        {-1, -1e1, -1e2, -1e3, -1e4, -1e5, -1e6, -1e7}};
+    size_t sign = text.size > 0 && *text.data == '-', size = text.size - sign, mark;
+    const char *data = size > 0 ? text.data + sign : "";
+    struct cell_plain plain = {.look = CELL_WHOLE, .has_value = converts && size <= 8};
+
+    if (size == 0 || text.size > PLAIN_SIZE_MAX)
+        return (struct cell_plain){0};
+    if (size <= 8) {
+        uint64_t digits = load_digits(data, size), others = decimal_non_digits(digits);
+        uint64_t before = ((others & -others) >> 7) - 1; /* The bytes before the separator. */
+
+        mark = others != 0 ? (size_t)__builtin_ctzll(others) / 8 : size;
+        digits = (digits & before) | (digits >> 8 & ~before);
+        if (mark == 0 || decimal_non_digits(digits) != 0)
+            return (struct cell_plain){0};
+        if (converts) /* Both operands are exact, so the quotient is rounded only once. */
+            plain.value = decimal_eight_float(digits << 8 * (8 - size + (mark < size))) /
+                          powers[sign][size - mark - (mark < size)];
+    } else {
+        mark = skip_digits(text, sign) - sign;
+        if (mark == 0 || skip_digits(text, sign + mark + 1) < text.size)
+            return (struct cell_plain){0};
+    }
+    if (mark == size)
+        return plain;
+    plain.separator = data[mark];
+    if (mark + 1 == size || (plain.separator != '.' && plain.separator != ','))
+        return (struct cell_plain){0};
     /* Three digits may follow a thousands separator. */
-    if (text.size == mark + 1 || text.size == mark + 4 || skip_digits(text, mark + 1) < text.size)
-        return CELL_TEXT;
-    return text.data[mark] == '.' ? CELL_POINT : text.data[mark] == ',' ? CELL_COMMA : CELL_TEXT;
+    plain.look = size == mark + 4 && mark <= 3 && *data != '0' ? CELL_EITHER
+                 : plain.separator == '.'                      ? CELL_POINT
+                                                               : CELL_COMMA;
+    return plain;
 }
 
 enum cell_groups cell_groups(struct slice text)
@@ -183,7 +216,7 @@ static bool is_dashes(struct slice text)
 
 enum cell_look cell_look(struct slice text)
 {
-    enum cell_look look = look_quickly(text);
+    enum cell_look look = cell_scan(text, false).look;
     struct number number;
     uint64_t bits;
     bool by_point;

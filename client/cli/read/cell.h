@@ -42,12 +42,40 @@ enum cell_groups {
 /** Whether the text is one of `words`, ignoring case. A space follows each word. */
 bool cell_among(struct slice text, const char *words);
 /** Return the text without the spaces and tabs around it. */
-struct slice cell_trim(struct slice text);
+static inline struct slice cell_trim(struct slice text)
+{
+    while (text.size > 0 && (text.data[0] == ' ' || text.data[0] == '\t'))
+        text = (struct slice){text.data + 1, text.size - 1};
+    while (text.size > 0 && (text.data[text.size - 1] == ' ' || text.data[text.size - 1] == '\t'))
+        text.size--;
+    return text;
+}
+
+/** What one pass shows about a *plain* number, which has only digits, a minus sign, and a separator
+ * between digits. For any other text it is zeroed. */
+struct cell_plain {
+    double value;        /* With the separator as the decimal one. */
+    enum cell_look look; /* As by cell_look(). */
+    char separator;      /* A point, a comma or 0. */
+    bool has_value;
+};
+
+/** With `converts`, a number of up to eight bytes gets its value. */
+struct cell_plain cell_scan(struct slice text, bool converts);
 
 /** Whether the text begins with a digit, after any sign and decimal separator. */
 bool cell_has_digit_first(struct slice text);
 enum cell_look cell_look(struct slice text);
 enum cell_groups cell_groups(struct slice text);
+/* The same two for a text whose cell_scan() is at hand. */
+static inline enum cell_look cell_look_of(struct cell_plain plain, struct slice text)
+{
+    return plain.look != CELL_TEXT ? plain.look : cell_look(text);
+}
+static inline enum cell_groups cell_groups_of(struct cell_plain plain, struct slice text)
+{
+    return plain.look != CELL_TEXT && plain.separator != ',' ? CELL_UNGROUPED : cell_groups(text);
+}
 /** Whether the text is a whole number beyond 2^53, which a float may round. It may end in .0, but
  * has no exponent. `mark` is as for cell_read(). */
 bool cell_is_large(struct slice text, char mark);
@@ -60,5 +88,18 @@ bool cell_is_error(struct slice text);
 /** Read a number or a boolean into the bits that block_builder_value() takes. `mark` is the decimal
  * separator, '.' or ','. Returns false if the text is not a value of this type. */
 bool cell_read(struct slice text, enum field_type type, char mark, uint64_t *ret_bits);
+/** The same for a text whose cell_scan() is at hand. */
+static inline bool cell_read_of(struct cell_plain plain, struct slice text, enum field_type type,
+                                char mark, uint64_t *ret_bits)
+{
+    if (plain.has_value && type == FIELD_INT && plain.separator == 0)
+        *ret_bits = (uint64_t)(int64_t)plain.value;
+    else if (plain.has_value && type == FIELD_FLOAT &&
+             (plain.separator == 0 || plain.separator == mark))
+        *ret_bits = float_to_bits(plain.value);
+    else
+        return cell_read(text, type, mark, ret_bits);
+    return true;
+}
 
 #endif

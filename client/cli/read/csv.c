@@ -53,7 +53,7 @@ enum err csv_end(const struct csv *csv, const struct draft *draft)
 
 /* ---- Rows ---------------------------------------------------------------------------------- */
 
-static struct slice text_at(const struct csv *csv, uint32_t at)
+static inline struct slice text_at(const struct csv *csv, uint32_t at)
 {
     struct slice text = csv->header.keeps_blanks && at < csv->cells.count
                             ? csv->cells.texts[at]
@@ -107,7 +107,8 @@ static enum err add_cell(struct csv *csv, struct draft *draft, uint32_t at)
         value.type = FIELD_STRING;
     switch (column->role) {
     case CSV_OPEN:
-        return draft_column(draft, column->name, value);
+        draft->names.needs_tags = true;
+        return draft_column(draft, column->name, &value, false);
     case CSV_TAG:
         return draft_tag(draft, column->name, value.text);
     case CSV_FIELD:

@@ -2,7 +2,6 @@
 
 #include <stdlib.h>
 
-#include "client/cli/read/cell.h"
 #include "client/cli/read/formula.h"
 
 void csv_cells_fini(struct csv_cells *cells)
@@ -100,11 +99,4 @@ bool csv_cells_unescape(struct csv_cells *cells)
     for (uint32_t i = 0; i < cells->count; i++)
         found |= cells->quoted[i] && formula_unescape(&cells->texts[i]);
     return found;
-}
-
-struct slice csv_cells_at(const struct csv_cells *cells, uint32_t at)
-{
-    if (at >= cells->count)
-        return (struct slice){"", 0};
-    return cells->quoted[at] ? cells->texts[at] : cell_trim(cells->texts[at]);
 }

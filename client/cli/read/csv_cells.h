@@ -9,6 +9,7 @@
 #ifndef CLIENT_CLI_READ_CSV_CELLS_H
 #define CLIENT_CLI_READ_CSV_CELLS_H
 
+#include "client/cli/read/cell.h"
 #include "storage/base/bytes.h"
 #include "storage/base/err.h"
 #include "storage/base/types.h"
@@ -37,6 +38,11 @@ MUST_CHECK enum err csv_cells_split(struct csv_cells *cells, struct slice record
 bool csv_cells_unescape(struct csv_cells *cells);
 
 /** Return the text of a cell, trimmed unless it was quoted. A missing cell is empty. */
-struct slice csv_cells_at(const struct csv_cells *cells, uint32_t at);
+static inline struct slice csv_cells_at(const struct csv_cells *cells, uint32_t at)
+{
+    if (at >= cells->count)
+        return (struct slice){"", 0};
+    return cells->quoted[at] ? cells->texts[at] : cell_trim(cells->texts[at]);
+}
 
 #endif

@@ -3,8 +3,6 @@
 #include <inttypes.h>
 #include <stdarg.h>
 #include <stdio.h>
-#include <stdlib.h>
-#include <strings.h>
 
 #include "client/common/formats/field_fit.h"
 #include "client/common/formats/line_write.h"
@@ -100,110 +98,20 @@ void draft_omit(struct draft *draft, struct slice name)
     draft_remember(summary->omitted, &summary->omitted_count, INTAKE_OMITTED_MAX, quote(name));
 }
 
-/* ---- Names --------------------------------------------------------------------------------- */
-
-bool draft_is_named(struct slice name, const char *option)
-{
-    return option != NULL && slice_is_any_case(name, option);
-}
-
-static bool is_path_of(struct slice name, const char *option)
-{
-    for (size_t i = 0; i < name.size; i++)
-        if (option[i] == '\0' || !(strncasecmp(&name.data[i], &option[i], 1) == 0 ||
-                                   (name.data[i] == '_' && option[i] == '.')))
-            return false;
-    return option[name.size] == '\0';
-}
-
-/* Return the first of the options that names a column, or NULL. Mark all that do in `seen`. */
-static const char *find_name(const char *const *options, size_t count, bool seen[INTAKE_NAMES_MAX],
-                             struct slice name, bool is_path)
-{
-    const char *found = NULL;
-
-    for (size_t i = count; i-- > 0;) {
-        /* This runs for each value, and most names differ in their first letter. */
-        if (name.size > 0 && *name.data != '_' && (*name.data | 0x20) != (*options[i] | 0x20))
-            continue;
-        if (is_path ? !is_path_of(name, options[i]) : !draft_is_named(name, options[i]))
-            continue;
-        found = options[i];
-        if (i < INTAKE_NAMES_MAX)
-            seen[i] = true;
-    }
-    return found;
-}
-
-bool draft_is_omitted(struct draft *draft, struct slice name, bool is_path)
-{
-    const struct intake_options *options = draft->options;
-
-    if (!find_name(options->omitted, options->omitted_count, draft->names.omitted, name, is_path))
-        return false;
-    draft_omit(draft, name);
-    return true;
-}
-
-bool draft_is_listed(struct draft *draft, struct slice *name, bool is_path)
-{
-    const struct intake_options *options = draft->options;
-    const char *tag =
-        find_name(options->tags, options->tag_count, draft->names.tags, *name, is_path);
-
-    if (draft_is_named(*name, tag))
-        name->data = tag;
-    return tag != NULL;
-}
-
-enum err draft_check_names(const struct draft *draft)
-{
-    const struct intake_options *options = draft->options;
-    const struct draft_names *names = &draft->names;
-
-    for (size_t i = 0; names->needs_tags && i < options->tag_count && i < INTAKE_NAMES_MAX; i++)
-        if (!names->tags[i])
-            return err_set(ERR_CANCELED, "--tags: found no value named \"%s\"", options->tags[i]);
-    for (size_t i = 0; names->has_rows && i < options->omitted_count && i < INTAKE_NAMES_MAX; i++)
-        if (!names->omitted[i])
-            return err_set(ERR_CANCELED, "--omit: found nothing named \"%s\"", options->omitted[i]);
-    return ERR_OK;
-}
-
-uint32_t draft_column_number(const char *option)
-{
-    size_t digits = option != NULL ? strspn(option, "0123456789") : 0;
-
-    return digits > 0 && digits < 7 && option[digits] == '\0' ? (uint32_t)strtoul(option, NULL, 10)
-                                                              : 0;
-}
-
-char draft_take_kind(struct slice *name)
-{
-    static const struct slice kinds[] = {{"::tag", 5}, {"::field", 7}};
-
-    for (size_t i = 0; i < sizeof kinds / sizeof *kinds; i++) {
-        if (name->size > kinds[i].size &&
-            memcmp(name->data + name->size - kinds[i].size, kinds[i].data, kinds[i].size) == 0) {
-            name->size -= kinds[i].size;
-            return kinds[i].data[2];
-        }
-    }
-    return 0;
-}
-
 /* ---- Collecting ---------------------------------------------------------------------------- */
 
-static enum err add_tag(struct draft *draft, struct slice name, struct slice value)
+/* `column` may be NULL if it has not been looked up. `role` is its role unless it has one. */
+static enum err add_tag(struct draft *draft, struct slice name, struct known_column *column,
+                        enum known_role role, struct slice value)
 {
-    struct known_column *column;
     enum err err;
 
     if (draft->row.tag_count == TAG_COUNT_MAX)
         return err_set(ERR_LIMIT, "more than %d tags", TAG_COUNT_MAX);
-    err = known_find(&draft->known, draft->row.table, name, &column);
-    if (err != ERR_OK)
+    if (column == NULL &&
+        (err = known_find(&draft->known, draft->row.table, name, &column)) != ERR_OK)
         return err;
+    column->role = column->role != KNOWN_UNDECIDED ? column->role : role;
     column->was_tag |= name.size > 0;
     draft->row.tags[draft->row.tag_count++] = (struct tag){name, value};
     return ERR_OK;
@@ -244,10 +152,10 @@ enum err draft_begin(struct draft *draft, struct slice table, bool ours)
     draft->ours = ours;
     draft->may_replace = draft->states_tags = draft->continues = draft->keeps_own_tags = false;
     draft->any_bytes = draft->options->encoding == ENCODING_BYTES;
-    draft->has_table_tags = false;
     err = known_reserve(&draft->known);
     for (size_t i = 0; i < draft->options->constant_count && err == ERR_OK; i++)
-        err = add_tag(draft, draft->options->constants[i].name, draft->options->constants[i].value);
+        err = add_tag(draft, draft->options->constants[i].name, NULL, KNOWN_UNDECIDED,
+                      draft->options->constants[i].value);
     return err;
 }
 
@@ -259,29 +167,40 @@ bool draft_has_tag(const struct draft *draft, struct slice name)
     return false;
 }
 
-enum err draft_tag(struct draft *draft, struct slice name, struct slice value)
+/* `column` is the result of known_seek(). */
+static enum err take_tag(struct draft *draft, struct slice name, struct known_column *column,
+                         struct slice value)
 {
+    bool is_new = column == NULL || column->role == KNOWN_UNDECIDED;
     struct slice listed = name;
+    /* --tags may name what is a tag anyway. */
+    bool is_listed = is_new && draft_is_listed(draft, &listed, false) && slice_equal(listed, name);
     enum err err;
 
-    (void)draft_is_listed(draft, &listed, false); /* --tags may name what is a tag anyway. */
     if (value.size == 0)
         return ERR_OK;
     draft_time_see_column(draft, name, value);
-    for (size_t i = 0; draft->keeps_own_tags && i < draft->options->constant_count; i++) {
+    for (size_t i = 0; is_new && draft->keeps_own_tags && i < draft->options->constant_count; i++) {
         if (slice_equal(draft->row.tags[i].name, name)) {
             draft->row.tags[i].value = value;
             return ERR_OK;
         }
     }
-    err = check_constants(draft, name);
-    return err == ERR_OK ? add_tag(draft, name, value) : err;
+    err = is_new ? check_constants(draft, name) : ERR_OK;
+    return err == ERR_OK
+               ? add_tag(draft, name, column, is_listed ? KNOWN_LISTED : KNOWN_UNLISTED, value)
+               : err;
+}
+
+enum err draft_tag(struct draft *draft, struct slice name, struct slice value)
+{
+    return take_tag(draft, name, known_seek(&draft->known, draft->row.table, name), value);
 }
 
 /* Count a trimmed value for the type of its column, unless a survey has done so. A string field
  * goes on counting, which tells whether a later number is a reading or one of its texts. */
-static void count_value(const struct draft *draft, struct known_column *column,
-                        struct draft_value value)
+static inline void count_value(const struct draft *draft, struct known_column *column,
+                               struct draft_value value)
 {
     if (column->counted == KNOWN_UNSOUGHT) {
         const struct known_column *same =
@@ -309,14 +228,15 @@ static void count_value(const struct draft *draft, struct known_column *column,
 
 /* Learn the decimal separator from a cell that is not a string. Returns false if the cell stands
  * for a missing value. */
-static bool weigh_cell(struct draft *draft, struct slice name, struct slice text)
+static bool weigh_cell(struct draft *draft, struct slice name, struct slice text,
+                       struct cell_plain plain)
 {
     enum cell_look look;
 
-    if (draft->saw_point && text.size > 0 && *text.data >= '0' && *text.data <= '9' &&
-        memchr(text.data, ',', text.size) == NULL)
-        return true; /* The usual number, which shows nothing new. */
-    look = cell_look(text);
+    if (plain.look == CELL_TEXT && draft->saw_point && text.size > 0 && *text.data >= '0' &&
+        *text.data <= '9' && memchr(text.data, ',', text.size) == NULL)
+        return true; /* A number with an exponent shows nothing new. */
+    look = cell_look_of(plain, text);
     draft->saw_point |= look == CELL_POINT;
     draft->saw_comma |= look == CELL_COMMA;
     if (look == CELL_MISSING && text.size > 0)
@@ -387,51 +307,55 @@ static enum err look_up_type(struct draft *draft, struct known_column *column)
 
 /* `column` may be NULL if it has not been looked up. */
 static enum err add_field(struct draft *draft, struct slice name, struct known_column *column,
-                          struct draft_value value)
+                          const struct draft_value *value)
 {
-    struct slice text = cell_trim(value.text);
-    bool is_stated = value.type != 0;
+    struct slice text = cell_trim(value->text);
+    enum field_type type = value->type;
+    bool is_stated = type != 0;
+    struct cell_plain plain = {0};
     uint32_t at;
     enum err err = ERR_OK;
 
-    if (draft->logger.kind == LOGGER_TOA5 && cell_among(value.text, "NAN INF -INF ")) {
+    if (draft->logger.kind == LOGGER_TOA5 && cell_among(value->text, "NAN INF -INF ")) {
         draft_note(draft, DRAFT_MISSING,
                    "column \"%s\": NAN and INF mark failed measurements, and are not stored",
                    quote(name).text);
         return ERR_OK;
     }
     if (is_full(draft))
-        return defer_field(draft, (struct deferred_field){name, value});
+        return defer_field(draft, (struct deferred_field){name, *value});
     if (column == NULL)
         err = known_find(&draft->known, draft->row.table, name, &column);
     if (err != ERR_OK)
         return err;
-    count_value(draft, column, (struct draft_value){text, value.form, value.type});
+    count_value(draft, column, (struct draft_value){text, value->form, type});
     if (draft->only_counts)
         return ERR_OK;
-    draft_time_see_column(draft, name, text);
+    if (draft->surveying)
+        draft_time_see_column(draft, name, text);
     if (!is_stated) {
         if (draft->surveying && !draft->ours)
             draft_rivals_value(draft, column, text);
         if (column->type == 0 && !draft->surveying && !column->is_looked_up &&
             cell_look(text) == CELL_MISSING)
             err = look_up_type(draft, column);
-        value.type = known_type(column);
+        type = column->type != 0 ? column->type : known_type(column);
     }
-    if (err != ERR_OK || (value.text.size == 0 && value.type != FIELD_STRING && !draft->ours))
+    if (err != ERR_OK || (value->text.size == 0 && type != FIELD_STRING && !draft->ours))
         return err;
-    if (value.form == DRAFT_CELL && value.type != FIELD_STRING && !weigh_cell(draft, name, text))
+    if (type != FIELD_STRING)
+        plain = cell_scan(text, true);
+    if (value->form == DRAFT_CELL && type != FIELD_STRING && !weigh_cell(draft, name, text, plain))
         return ERR_OK;
     if (draft->surveying)
-        column->shown = value.type;
+        column->shown = type;
     if (column->piece == draft->piece)
-        drop_namesake(draft, column, value.text);
+        drop_namesake(draft, column, value->text);
     column->piece = draft->piece;
     at = draft->row.field_count++;
-    draft->row.fields[at] =
-        (struct line_field){.name = name, .type = value.type, .text = value.text};
-    draft->slots[at] = (struct draft_slot){column, value.form, .is_stated = is_stated};
-    draft->text_size += value.text.size;
+    draft->row.fields[at] = (struct line_field){.name = name, .type = type, .text = value->text};
+    draft->slots[at] = (struct draft_slot){column, plain, value->form, .is_stated = is_stated};
+    draft->text_size += value->text.size;
     return ERR_OK;
 }
 
@@ -448,7 +372,7 @@ static bool check_name(struct draft *draft, struct slice name)
 
 enum err draft_field(struct draft *draft, struct slice name, struct draft_value value)
 {
-    return check_name(draft, name) ? add_field(draft, name, NULL, value) : ERR_OK;
+    return check_name(draft, name) ? add_field(draft, name, NULL, &value) : ERR_OK;
 }
 
 static enum err learn_tags(struct draft *draft)
@@ -475,46 +399,43 @@ static enum err learn_tags(struct draft *draft)
     return err;
 }
 
-/* Add a column if it is a tag. *ret_field is NULL unless it is a field, which is not added. */
-static enum err sort_column(struct draft *draft, struct slice name, struct slice value,
-                            struct known_column **ret_field)
+/* Decide the role of a column that has none. *ret_column is left alone unless it is KNOWN_OPEN. */
+static enum err decide_role(struct draft *draft, struct slice name, struct slice value,
+                            struct known_column **ret_column)
 {
-    struct known_column *column = NULL;
     enum err err;
 
-    *ret_field = NULL;
-    draft->names.needs_tags = true;
     if (draft_is_listed(draft, &name, false))
         return draft_tag(draft, name, value);
+    draft->names.needs_tags = true;
     if (!check_name(draft, name))
         return ERR_OK;
     err = check_constants(draft, name);
-    if (err == ERR_OK && !draft->has_table_tags)
-        err = learn_tags(draft);
-    draft->has_table_tags = true;
     if (err == ERR_OK)
-        err = known_find(&draft->known, draft->row.table, name, &column);
-    if (err != ERR_OK)
-        return err;
-    if (column->is_tag)
-        return draft_tag(draft, name, value);
-    *ret_field = column;
-    return ERR_OK;
+        err = learn_tags(draft);
+    if (err == ERR_OK)
+        err = known_find(&draft->known, draft->row.table, name, ret_column);
+    if (err == ERR_OK)
+        (*ret_column)->role = KNOWN_OPEN;
+    return err;
 }
 
-enum err draft_column(struct draft *draft, struct slice name, struct draft_value value)
+enum err draft_column(struct draft *draft, struct slice name, const struct draft_value *value,
+                      bool only_tag)
 {
-    struct known_column *field;
-    enum err err = sort_column(draft, name, value.text, &field);
+    struct known_column *column = known_seek(&draft->known, draft->row.table, name);
 
-    return field != NULL ? add_field(draft, name, field, value) : err;
-}
+    if (column == NULL || (column->role != KNOWN_OPEN && column->role != KNOWN_LISTED)) {
+        struct known_column *open = NULL;
+        enum err err = decide_role(draft, name, value->text, &open);
 
-enum err draft_column_if_tag(struct draft *draft, struct slice name, struct slice value)
-{
-    struct known_column *field;
-
-    return sort_column(draft, name, value, &field);
+        if (open == NULL)
+            return err;
+        column = open;
+    }
+    if (column->role == KNOWN_LISTED || column->is_tag)
+        return take_tag(draft, name, column, value->text);
+    return only_tag ? ERR_OK : add_field(draft, name, column, value);
 }
 
 /* ---- Values -------------------------------------------------------------------------------- */
@@ -538,19 +459,21 @@ static char settle_mark(struct draft *draft, struct slice text, enum draft_form 
     return comma ? ',' : '.';
 }
 
-static char mark_of(struct draft *draft, struct slice text, enum draft_form form)
+static char mark_of(struct draft *draft, struct slice text, const struct draft_slot *slot)
 {
     enum cell_look look;
 
-    if (form >= DRAFT_BARE)
+    if (slot->form >= DRAFT_BARE)
         return '.';
     if (draft->options->decimal != 0)
         return draft->options->decimal;
-    if (draft->saw_point && !draft->saw_comma && memchr(text.data, ',', text.size) == NULL)
+    if (draft->saw_point && !draft->saw_comma &&
+        (slot->plain.look != CELL_TEXT ? slot->plain.separator != ','
+                                       : memchr(text.data, ',', text.size) == NULL))
         return '.';
-    look = cell_look(text);
+    look = cell_look_of(slot->plain, text);
     if (look == CELL_EITHER)
-        return settle_mark(draft, text, form);
+        return settle_mark(draft, text, slot->form);
     return look == CELL_COMMA || look == CELL_TEXT ? ',' : '.';
 }
 
@@ -586,22 +509,23 @@ static enum err check_number(struct draft *draft, uint32_t at, struct slice text
 {
     const struct line_field *field = &draft->row.fields[at];
     struct draft_slot *slot = &draft->slots[at];
-    enum cell_groups groups = cell_groups(text);
+    enum cell_groups groups = cell_groups_of(slot->plain, text);
     bool is_float = draft->ours && slot->form == DRAFT_BARE;
 
-    if (groups == CELL_LIST || (field->type == FIELD_FLOAT && !is_float &&
+    if (groups == CELL_LIST || (field->type == FIELD_FLOAT && !is_float && !slot->plain.has_value &&
                                 cell_is_large(text, mark) && !cell_fits_float(text, mark))) {
         slot->is_read = false;
         return ERR_OK;
     }
     if (groups == CELL_THOUSANDS && !vote_has_groups(&slot->column->vote, groups))
         vote_add(&slot->column->vote, text, false);
-    if (draft->options->decimal == 0 && vote_doubts(&slot->column->vote, groups) &&
-        slot->spills == 0 && !(groups == CELL_PAIR && mark == ','))
+    if (groups != CELL_UNGROUPED && draft->options->decimal == 0 &&
+        vote_doubts(&slot->column->vote, groups) && slot->spills == 0 &&
+        !(groups == CELL_PAIR && mark == ','))
         return err_set(ERR_INVALID, "\"%s\" may be a list or a number: " LIST_ADVICE,
                        quote(text).text);
     if (text.size > 1 && *text.data == '0' && field->type == FIELD_FLOAT &&
-        cell_look(text) == CELL_WHOLE)
+        cell_look_of(slot->plain, text) == CELL_WHOLE)
         draft_note(draft, DRAFT_ZEROS,
                    "column \"%s\": \"%s\" is stored as a number; a tag or NAME:string keeps zeros",
                    quote(field->name).text, quote(text).text);
@@ -745,7 +669,7 @@ static enum err read_value(struct draft *draft, uint32_t at)
         if (slot->is_read)
             return ERR_OK;
     }
-    mark = mark_of(draft, text, slot->form);
+    mark = mark_of(draft, text, slot);
     if (mark == 0)
         return err_set(ERR_INVALID,
                        "\"%s\" may have a decimal or a thousands separator: use --decimal comma or "
@@ -757,7 +681,7 @@ static enum err read_value(struct draft *draft, uint32_t at)
     else if (field->type == FIELD_BOOL && !slot->is_stated && cell_look(text) >= CELL_WHOLE)
         slot->is_read = false; /* It may be a reading that happens to be 0 or 1. */
     else
-        slot->is_read = cell_read(text, field->type, mark, &field->bits);
+        slot->is_read = cell_read_of(slot->plain, text, field->type, mark, &field->bits);
     if (slot->is_read && !slot->is_stated && field_type_is_number(field->type))
         err = check_number(draft, at, text, mark);
     return err != ERR_OK || slot->is_read ? err
@@ -803,8 +727,9 @@ static enum err read_stated(struct draft *draft)
             return err;
         if (!slot->is_stated || !slot->is_read)
             continue;
-        *slot = (struct draft_slot){slot->column, DRAFT_TYPED, .own_type = (uint8_t)field->type,
-                                    .is_read = slot->column->type == field->type};
+        *slot =
+            (struct draft_slot){slot->column, .form = DRAFT_TYPED, .own_type = (uint8_t)field->type,
+                                .is_read = slot->column->type == field->type};
         field->type = known_type(slot->column);
     }
     return ERR_OK;
@@ -947,8 +872,9 @@ static enum err add_typed(struct draft *draft, const struct line_field *field)
         .type = known_type(column),
         .bits = field->bits,
         .text = field->type == FIELD_STRING ? field->text : (struct slice){"", 0}};
-    draft->slots[at] = (struct draft_slot){column, DRAFT_TYPED, .own_type = (uint8_t)field->type,
-                                           .is_read = column->type == field->type};
+    draft->slots[at] =
+        (struct draft_slot){column, .form = DRAFT_TYPED, .own_type = (uint8_t)field->type,
+                            .is_read = column->type == field->type};
     return ERR_OK;
 }
 

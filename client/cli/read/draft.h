@@ -182,7 +182,6 @@ struct draft {
     bool is_doubtful;    /* It must replace no earlier row, and one may have been forgotten. */
     bool keeps_own_tags; /* A tag of its own wins over --tag. */
     bool any_bytes;      /* Its texts need not be UTF-8. */
-    bool has_table_tags; /* The tags of its table have been fetched. */
     struct calendar_time time;
     struct slice time_text;
     struct slice field; /* In a file with one value per row: its field. Otherwise empty. */
@@ -191,6 +190,7 @@ struct draft {
     struct line row;
     struct draft_slot {
         struct known_column *column;
+        struct cell_plain plain; /* Of its trimmed text, or zeroed. */
         enum draft_form form;
         bool is_stated;       /* It has yet to be read as the type that the file states. */
         bool is_read;         /* The value has been converted. */
@@ -217,7 +217,11 @@ void draft_remember(struct quote *names, uint32_t *count, uint32_t capacity, str
 /** Record for the summary that a column is left out. */
 void draft_omit(struct draft *draft, struct slice name);
 /** Whether --omit names a column. With `is_path`, a dot in the option stands for an underscore. */
-bool draft_is_omitted(struct draft *draft, struct slice name, bool is_path);
+bool draft_find_omitted(struct draft *draft, struct slice name, bool is_path);
+static inline bool draft_is_omitted(struct draft *draft, struct slice name, bool is_path)
+{
+    return draft->options->omitted_count > 0 && draft_find_omitted(draft, name, is_path);
+}
 /** The same for --tags. It sets *name to the spelling of the tag. */
 bool draft_is_listed(struct draft *draft, struct slice *name, bool is_path);
 /** Returns ERR_CANCELED if those two functions have not been given a name of the options. */
@@ -275,10 +279,9 @@ bool draft_has_tag(const struct draft *draft, struct slice name);
 /** Add a tag, unless the value is empty. */
 MUST_CHECK enum err draft_tag(struct draft *draft, struct slice name, struct slice value);
 MUST_CHECK enum err draft_field(struct draft *draft, struct slice name, struct draft_value value);
-/** Add a column that may be a tag or a field. */
-MUST_CHECK enum err draft_column(struct draft *draft, struct slice name, struct draft_value value);
-/** Add a column only if it is a tag. */
-MUST_CHECK enum err draft_column_if_tag(struct draft *draft, struct slice name, struct slice value);
+/** Add a column that may be a tag or a field. With `only_tag`, a field is left out. */
+MUST_CHECK enum err draft_column(struct draft *draft, struct slice name,
+                                 const struct draft_value *value, bool only_tag);
 /** Convert the values to their types, and pass the row to the sink. The table and the tags are kept
  * for another row. */
 MUST_CHECK enum err draft_end(struct draft *draft);

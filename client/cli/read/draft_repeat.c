@@ -83,7 +83,8 @@ static uint64_t hash_value(const struct line_field *field, const struct draft_sl
     if (slot->is_read ? field->type != FIELD_STRING
                       : slot->form == DRAFT_TYPED && slot->own_type != FIELD_STRING)
         return field->bits;
-    if (field->type == FIELD_FLOAT && cell_read(cell_trim(field->text), FIELD_FLOAT, '.', &bits))
+    if (field->type == FIELD_FLOAT &&
+        cell_read_of(slot->plain, cell_trim(field->text), FIELD_FLOAT, '.', &bits))
         return bits;
     return key_hash(field->text.data, field->text.size);
 }

@@ -108,6 +108,27 @@ static size_t cutter_csv(struct cutter *cutter, struct slice text, bool more, ch
     return cut(cutter, text.size);
 }
 
+/* Skip whole words that have no mark other than quotes, and return the place after them. */
+static size_t skip_words(struct cutter *cutter, struct slice text, size_t at)
+{
+    const uint64_t ones = UINT64_C(0x0101010101010101), lows = 0x7f * ones;
+    uint64_t quotes = 0, word;
+
+    for (; text.size - at >= sizeof word; at += sizeof word) {
+        memcpy(&word, text.data + at, sizeof word);
+        /* This finds bytes up to a line feed, backslashes, and those from '{' to 0x7f. */
+        if (((word - ones * ('\n' + 1)) | ((word ^ ones * '\\') - ones) |
+             ((word & lows) + ones * (0x80 - '{'))) &
+            ~word & ~lows)
+            break;
+        word ^= ones * '"';
+        quotes ^= ~(((word & lows) + lows) | word | lows);
+    }
+    if (__builtin_parityll(quotes))
+        cutter->state = cutter->state == IN_QUOTES ? AT_START : IN_QUOTES;
+    return at;
+}
+
 static size_t cutter_json(struct cutter *cutter, struct slice text, bool more)
 {
     static const bool is_mark[256] = {
@@ -116,9 +137,16 @@ static size_t cutter_json(struct cutter *cutter, struct slice text, bool more)
 
     if (text.data[0] != '\0' && strchr(" \t\r\n,[]", text.data[0]) != NULL)
         return 1;
-    for (size_t at = cutter->seen; at < text.size; at++) {
-        char c = text.data[at];
+    for (size_t at = cutter->seen, plain_at = at + 1; at < text.size; at++) {
+        char c;
 
+        if (at >= plain_at && cutter->state != AT_ESCAPE) {
+            at = skip_words(cutter, text, at);
+            plain_at = at + sizeof(uint64_t);
+            if (at == text.size)
+                break;
+        }
+        c = text.data[at];
         if (!is_mark[(uint8_t)c] && cutter->state != AT_ESCAPE)
             continue;
         if (c == '\n' && (!object || cutter->state != AT_START))

@@ -267,7 +267,24 @@ static enum err read_wrapped(struct json_text *json, struct draft_value *value)
     return ERR_OK;
 }
 
-/* Returns ERR_END for null. With `integers`, a number without a point is an integer. */
+/* Check a value without quotes. Returns ERR_END for null. With `integers`, a number without a
+ * point is an integer. */
+static enum err read_bare(struct slice name, struct slice text, bool integers,
+                          struct draft_value *value)
+{
+    enum cell_look look = cell_look(text);
+
+    *value =
+        (struct draft_value){text, look == CELL_WHOLE && integers ? DRAFT_INTEGER : DRAFT_BARE, 0};
+    if (look != CELL_TEXT && look != CELL_MISSING && look != CELL_COMMA)
+        return ERR_OK;
+    if (slice_equal(text, WORD("null")))
+        return ERR_END;
+    return err_wrap(err_set(ERR_INVALID, "JSON: %s needs double quotes", quote(text).text),
+                    "\"%s\"", quote(name).text);
+}
+
+/* Read the value that comes next. Errors are as above, or ERR_NOT_FOUND for a container. */
 static enum err read_value(struct json_text *json, struct slice name, bool integers,
                            struct draft_value *value)
 {
@@ -276,20 +293,22 @@ static enum err read_value(struct json_text *json, struct slice name, bool integ
 
     *value = (struct draft_value){.form = c == '"' ? DRAFT_QUOTED : DRAFT_BARE};
     err = c == '{' || c == '[' ? read_wrapped(json, value) : json_text_scalar(json, &value->text);
-    if (err == ERR_OK && c != '"' && c != '{') {
-        enum cell_look look = cell_look(value->text);
-
-        if (slice_equal(value->text, WORD("null")))
-            return ERR_END;
-        if (look == CELL_TEXT || look == CELL_MISSING || look == CELL_COMMA)
-            err = err_set(ERR_INVALID, "JSON: %s needs double quotes", quote(value->text).text);
-        if (look == CELL_WHOLE && integers)
-            value->form = DRAFT_INTEGER;
-    }
+    if (err == ERR_OK && c != '"' && c != '{')
+        return read_bare(name, value->text, integers, value);
     if (err == ERR_NOT_FOUND)
         return err_set(ERR_NOT_FOUND, "\"%s\": expected a number, a string or a boolean",
                        quote(name).text);
     return err == ERR_OK ? ERR_OK : err_wrap(err, "\"%s\"", quote(name).text);
+}
+
+/* The same for a member that is not from the decoder. */
+static enum err read_member(struct json_row *rows, const struct json_row_member *member,
+                            struct slice name, struct draft_value *value)
+{
+    rows->json.at = member->value;
+    return *member->value == '"' || is_container(member)
+               ? read_value(&rows->json, name, false, value)
+               : read_bare(name, member->text, false, value);
 }
 
 /* ---- Flattening ---------------------------------------------------------------------------- */
@@ -430,11 +449,12 @@ static enum err flatten_members(struct json_row *rows, struct draft *draft)
     for (int is_dated = 1; is_dated >= 0; is_dated--) {
         for (uint32_t i = 0; i < rows->count; i++) {
             struct json_row_member *member = &rows->members[i];
-            struct json_text json = rows->json;
+            struct json_text json;
             struct draft_value value;
 
-            if (member->used || member->is_dated != is_dated || !is_container(member))
+            if (!is_container(member) || member->used || member->is_dated != is_dated)
                 continue;
+            json = rows->json;
             json.at = member->value;
             if (!draft_is_omitted(draft, member->name, false) &&
                 read_wrapped(&json, &value) != ERR_OK)
@@ -452,26 +472,23 @@ static enum err add_member(struct json_row *rows, struct draft *draft,
     struct slice name = member->name;
     char kind = draft_take_kind(&name);
     struct slice tag = name;
-    bool is_listed = !is_container(member) && draft_is_listed(draft, &tag, member->value == NULL);
-    enum err err = ERR_OK;
+    bool is_path = member->value == NULL, is_listed = false;
+    enum err err = member->used || draft_is_omitted(draft, name, is_path) ? ERR_END : ERR_OK;
 
-    if (member->used || draft_is_omitted(draft, name, member->value == NULL))
-        return ERR_OK;
-    *marked |= kind == 't';
-    if (member->value != NULL) {
-        rows->json.at = member->value;
-        err = read_value(&rows->json, name, false, &value);
-    }
+    *marked |= kind == 't' && err == ERR_OK;
+    if (err == ERR_OK && !is_path)
+        err = read_member(rows, member, name, &value);
+    /* --tags may name what is not stored. For the usual member, draft_column() consults it. */
+    if ((err != ERR_OK || is_path || kind != 0 || *marked) && !is_container(member))
+        is_listed = draft_is_listed(draft, &tag, is_path);
     if (err != ERR_OK)
         return err == ERR_END || err == ERR_NOT_FOUND ? ERR_OK : err;
     if (kind == 't')
         return draft_tag(draft, name, value.text);
     if (kind == 'f' || (*marked && has_tag_of_name(rows, name)))
         return member->is_dated ? ERR_OK : draft_field(draft, name, value);
-    if (is_listed)
-        return draft_tag(draft, tag, value.text);
-    return member->is_dated ? draft_column_if_tag(draft, name, value.text)
-                            : draft_column(draft, name, value);
+    return is_listed ? draft_tag(draft, tag, value.text)
+                     : draft_column(draft, name, &value, member->is_dated);
 }
 
 /* The members before `first` surround the list that has the row. */
@@ -529,10 +546,8 @@ static enum err add_other(struct json_row *rows, struct draft *draft,
         return add_member(rows, draft, member, &marked);
     if (draft_is_omitted(draft, member->name, is_decoded))
         return ERR_OK;
-    if (!is_decoded) {
-        rows->json.at = member->value;
-        err = read_value(&rows->json, member->name, false, &value);
-    }
+    if (!is_decoded)
+        err = read_member(rows, member, member->name, &value);
     if (err != ERR_OK)
         return err == ERR_END || err == ERR_NOT_FOUND ? ERR_OK : err;
     return add_field(draft, member->name, value, is_decoded);

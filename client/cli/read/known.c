@@ -47,57 +47,79 @@ static struct slice key_of(const void *owner, uint32_t number)
     return (struct slice){column->key, PREFIX_SIZE + column->table.size + column->name.size};
 }
 
-static enum err find_by_hash(struct known *known, struct slice table, struct slice name,
-                             uint32_t *ret_number)
+/* Neither name is longer than NAME_SIZE_MAX. */
+static struct slice make_key(const struct known *known, struct slice table, struct slice name,
+                             char *buffer)
 {
-    char buffer[PREFIX_SIZE + 2 * NAME_SIZE_MAX], *copy;
-    struct slice key = {buffer, PREFIX_SIZE + table.size + name.size};
     uint16_t prefix = (uint16_t)table.size;
-    uint64_t hash;
-    uint32_t number;
 
-    if (table.size > NAME_SIZE_MAX || name.size > NAME_SIZE_MAX)
-        return err_set(ERR_LIMIT, "the name \"%s\" has more than %d bytes",
-                       quote(table.size > name.size ? table : name).text, NAME_SIZE_MAX);
     memcpy(buffer, &known->scope, SCOPE_SIZE);
     memcpy(buffer + SCOPE_SIZE, &prefix, sizeof prefix);
     memcpy(buffer + PREFIX_SIZE, table.data, table.size);
     memcpy(buffer + PREFIX_SIZE + table.size, name.data, name.size);
-    hash = key_hash(key.data, key.size);
-    number = key_index_find(&known->index, known, key_of, key, hash);
-    if (number == KEY_INDEX_NONE) {
-        number = known->index.used;
-        if (number == known->capacity || key_index_reserve(&known->index, 1) != ERR_OK ||
-            (copy = malloc(key.size)) == NULL)
-            return err_set(ERR_NO_MEMORY, "the names of %u columns", (unsigned)number);
-        memcpy(copy, key.data, key.size);
-        known->key_bytes += key.size;
-        known->columns[number] =
-            (struct known_column){.key = copy,
-                                  .table = {copy + PREFIX_SIZE, table.size},
-                                  .name = {copy + PREFIX_SIZE + table.size, name.size}};
-        key_index_add(&known->index, hash, number);
-    }
-    *ret_number = number;
-    return ERR_OK;
+    return (struct slice){buffer, PREFIX_SIZE + table.size + name.size};
+}
+
+static struct known_column *follow(struct known *known, uint32_t number)
+{
+    known->last = known->columns[known->last].next = number;
+    return &known->columns[number];
+}
+
+static __attribute__((noinline)) struct known_column *
+seek_by_hash(struct known *known, struct slice table, struct slice name)
+{
+    char buffer[PREFIX_SIZE + 2 * NAME_SIZE_MAX];
+    struct slice key;
+    uint32_t number;
+
+    if (table.size > NAME_SIZE_MAX || name.size > NAME_SIZE_MAX)
+        return NULL;
+    key = make_key(known, table, name, buffer);
+    number = key_index_find(&known->index, known, key_of, key, key_hash(key.data, key.size));
+    return number != KEY_INDEX_NONE ? follow(known, number) : NULL;
+}
+
+struct known_column *known_seek(struct known *known, struct slice table, struct slice name)
+{
+    struct known_column *next;
+
+    if (known->index.used == 0)
+        return NULL;
+    next = &known->columns[known->columns[known->last].next];
+    if (!slice_equal_short(next->name, name) || !slice_equal_short(next->table, table) ||
+        memcmp(next->key, &known->scope, SCOPE_SIZE) != 0)
+        return seek_by_hash(known, table, name);
+    known->last = known->columns[known->last].next;
+    return next;
 }
 
 enum err known_find(struct known *known, struct slice table, struct slice name,
                     struct known_column **ret_column)
 {
-    uint32_t number = known->index.used > 0 ? known->columns[known->last].next : 0;
+    struct known_column *found = known_seek(known, table, name);
+    uint32_t number = known->index.used;
+    struct slice key;
+    char *copy;
 
-    if (known->index.used == 0 || !slice_equal_short(known->columns[number].name, name) ||
-        !slice_equal_short(known->columns[number].table, table) ||
-        memcmp(known->columns[number].key, &known->scope, SCOPE_SIZE) != 0) {
-        enum err err = find_by_hash(known, table, name, &number);
-
-        if (err != ERR_OK)
-            return err;
-        known->columns[known->last].next = number;
+    if (found != NULL) {
+        *ret_column = found;
+        return ERR_OK;
     }
-    known->last = number;
-    *ret_column = &known->columns[number];
+    if (table.size > NAME_SIZE_MAX || name.size > NAME_SIZE_MAX)
+        return err_set(ERR_LIMIT, "the name \"%s\" has more than %d bytes",
+                       quote(table.size > name.size ? table : name).text, NAME_SIZE_MAX);
+    if (number == known->capacity || key_index_reserve(&known->index, 1) != ERR_OK ||
+        (copy = malloc(PREFIX_SIZE + table.size + name.size)) == NULL)
+        return err_set(ERR_NO_MEMORY, "the names of %u columns", (unsigned)number);
+    key = make_key(known, table, name, copy);
+    known->key_bytes += key.size;
+    known->columns[number] =
+        (struct known_column){.key = copy,
+                              .table = {copy + PREFIX_SIZE, table.size},
+                              .name = {copy + PREFIX_SIZE + table.size, name.size}};
+    key_index_add(&known->index, key_hash(key.data, key.size), number);
+    *ret_column = follow(known, number);
     return ERR_OK;
 }
 

@@ -24,6 +24,13 @@ struct known_column {
     /* The table has a tag of this name. In the entry with an empty name, it means that the table's
      * tags have been fetched. */
     bool is_tag;
+    /* What the options say about its name, which is decided once. */
+    enum known_role {
+        KNOWN_UNDECIDED,
+        KNOWN_OPEN,     /* No option has it. The tags of its table have been fetched. */
+        KNOWN_UNLISTED, /* It is not the spelling in --tags, and not in --tag. */
+        KNOWN_LISTED,   /* --tags spells it so, and --tag does not have it. */
+    } role;
     bool is_looked_up; /* The site has been queried for its type, and may have had none. */
 
     uint64_t piece; /* The last piece of a row that had a value of it (draft.h). */
@@ -51,6 +58,8 @@ void known_fini(struct known *known);
 /** Make sure that the columns of one more row fit. This invalidates earlier pointers to columns. */
 MUST_CHECK enum err known_reserve(struct known *known);
 
+/** Find a column, or return NULL. */
+struct known_column *known_seek(struct known *known, struct slice table, struct slice name);
 /** Find a column, or add a zeroed one. Errors: ERR_LIMIT if a name is too long, ERR_NO_MEMORY. */
 MUST_CHECK enum err known_find(struct known *known, struct slice table, struct slice name,
                                struct known_column **ret_column);

@@ -2,6 +2,8 @@
 
 #include <stdlib.h>
 
+#include "storage/base/huge.h"
+
 enum { BITS_MIN = 10, BITS_MAX = 20, GROUP = 8, TURN_BITS = 16, SAMPLE_MAX = 1 << 17 };
 /* The low bits of a key. Four groups of a row differ only in these, so they are neighbors. */
 enum { NEIGHBOR_BITS = 2, NEIGHBOR_MASK = (1 << NEIGHBOR_BITS) - 1 };
@@ -33,7 +35,7 @@ struct group {
 
 void repeats_clear(struct repeats *repeats)
 {
-    free(repeats->entries);
+    huge_free(repeats->entries, sizeof *repeats->entries << repeats->bits);
     free(repeats->ranges);
     *repeats = (struct repeats){0};
 }
@@ -76,17 +78,17 @@ static enum err grow(struct repeats *repeats)
     struct repeats_entry *old = repeats->entries;
     size_t count = old == NULL ? 0 : (size_t)1 << repeats->bits;
     unsigned bits = old == NULL ? BITS_MIN : repeats->bits + 2;
-    struct repeats_entry *entries = calloc((size_t)1 << bits, sizeof *entries);
+    struct repeats_entry *entries = huge_alloc(sizeof *entries << bits);
 
     if (entries == NULL)
         return err_set(ERR_NO_MEMORY, "the hashes of recent rows");
-    repeats->entries = entries;
+    repeats->entries = memset(entries, 0, sizeof *entries << bits);
     repeats->bits = bits;
     repeats->used = 0;
     for (size_t i = 0; i < count; i++)
         if (old[i].key != 0)
             place(repeats, &old[i]);
-    free(old);
+    huge_free(old, count * sizeof *old);
     return ERR_OK;
 }
 
@@ -146,9 +148,20 @@ static uint64_t key_of(const struct repeats *repeats, uint64_t group)
            (NEIGHBOR_MASK + 1) | (group & NEIGHBOR_MASK);
 }
 
+/* Each series has two places, since both are rarely shared. */
+static struct repeats_range *range_of(const struct repeats *repeats, unsigned which)
+{
+    return &repeats->ranges[repeats->series_hash >> (which == 0 ? 64 - RANGE_BITS : RANGE_BITS) &
+                            RANGE_MASK];
+}
+
 void repeats_begin(struct repeats *repeats, const struct line *row, uint64_t column)
 {
     repeats->series_hash = repeats_series_hash(row, (struct slice){0});
+    if (repeats->ranges != NULL) {
+        __builtin_prefetch(range_of(repeats, 0), 1);
+        __builtin_prefetch(range_of(repeats, 1), 1);
+    }
     repeats_continue(repeats, row, column);
 }
 
@@ -230,11 +243,8 @@ enum err repeats_add(struct repeats *repeats, const struct line *row,
         repeats->ranges = calloc(RANGE_MASK + 1, sizeof *repeats->ranges);
     if (repeats->ranges == NULL)
         return err_set(ERR_NO_MEMORY, "the time ranges of series");
-    /* Each series has two places, since both are rarely shared. */
-    result.is_within =
-        widen(&repeats->ranges[repeats->series_hash >> (64 - RANGE_BITS)], row->time_ns);
-    result.is_within &=
-        widen(&repeats->ranges[repeats->series_hash >> RANGE_BITS & RANGE_MASK], row->time_ns);
+    result.is_within = widen(range_of(repeats, 0), row->time_ns);
+    result.is_within &= widen(range_of(repeats, 1), row->time_ns);
     for (uint32_t i = 0; i < row->field_count;) {
         struct group group = {.number = values[i].column / GROUP};
         enum err err = reserve(repeats);

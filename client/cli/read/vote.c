@@ -75,11 +75,9 @@ static void add_large(struct vote *vote, struct slice text)
 
 void vote_add(struct vote *vote, struct slice text, bool is_integer)
 {
-    enum cell_look look = cell_look(text);
-    /* Without a decimal comma, the shortest number with groups is 1,000. */
-    enum cell_groups groups = look == CELL_TEXT || look == CELL_COMMA || text.size > 4
-                                  ? cell_groups(text)
-                                  : CELL_UNGROUPED;
+    struct cell_plain plain = cell_scan(text, false);
+    enum cell_look look = cell_look_of(plain, text);
+    enum cell_groups groups = cell_groups_of(plain, text);
 
     vote->groups |= (uint8_t)(1U << groups);
     vote->lists += groups == CELL_LIST;
