@@ -194,23 +194,31 @@ static inline void shift_digits(char *at, int by)
     memcpy(at + by, digits, sizeof digits);
 }
 
-/* Which floats get an exponent: none, those that do in Go's JSON, or those that do with "%.15g". */
-enum spelling { SPELLING_PLAIN, SPELLING_JSON, SPELLING_PRINTF };
+/* A float has no exponent if it has from `whole_min` to `whole_max` digits before its point. Zeros
+ * after the point count as negative. */
+static const struct {
+    int whole_min, whole_max;
+    double few_end; /* put_few_decimals() takes floats below this. */
+} spellings[] = {[NUMBER_PLAIN] = {-400, 400, 1e9},
+                 [NUMBER_JSON] = {-5, 21, 1e9},
+                 [NUMBER_COMPACT] = {-3, 6, 1e6},
+                 [NUMBER_SCIENTIFIC] = {1, 0, 0},
+                 [NUMBER_PRINTF] = {-3, 15, 1e9}};
 
-static inline char *put_decimal(char *at, uint64_t digits, int power, enum spelling spelling)
+static inline char *put_decimal(char *at, uint64_t digits, int power, enum number_spelling spelling)
 {
     char *end = number_text_uint(at, digits);
     int count = (int)(end - at), whole = count + power;
 
-    if (spelling == SPELLING_PRINTF ? whole < -3 || (whole > 15 && power > 0)
-                                    : spelling == SPELLING_JSON && (whole < -5 || whole > 21)) {
+    if (whole < spellings[spelling].whole_min ||
+        (whole > spellings[spelling].whole_max && (spelling != NUMBER_PRINTF || power > 0))) {
         shift_digits(at + 1, 1);
         at[1] = '.';
         end += count > 1;
         *end++ = 'e';
         *end++ = whole > 0 ? '+' : '-';
         *end = '0';
-        end += spelling == SPELLING_PRINTF && abs(whole - 1) < 10;
+        end += spelling != NUMBER_JSON && abs(whole - 1) < 10;
         return number_text_int(end, abs(whole - 1));
     }
     if (power >= 0) {
@@ -232,14 +240,14 @@ static inline char *put_decimal(char *at, uint64_t digits, int power, enum spell
 /* Most readings have few decimals. Two numbers of up to 15 digits never read back as the same
  * float, so if one with six decimals does, it is the shortest text once its last zeros are dropped.
  * Returns NULL for any other float. */
-static inline char *put_few_decimals(char *at, uint64_t size)
+static inline char *put_few_decimals(char *at, uint64_t size, double end)
 {
     enum { E6 = 1000000 };
     uint64_t digits, decimals;
     double number;
 
     memcpy(&number, &size, sizeof number);
-    if (number >= 1e9 || (number < 1e-4 && size != 0))
+    if (number >= end || (number < 1e-4 && size != 0))
         return NULL;
     digits = (uint64_t)(int64_t)(number * (double)E6 + 0.5);
     if ((double)(int64_t)digits / (double)E6 != number)
@@ -254,17 +262,23 @@ static inline char *put_few_decimals(char *at, uint64_t size)
     return at + 9 - __builtin_clzll(decimals) / 8;
 }
 
-static inline char *put_finite(char *at, uint64_t bits, enum spelling spelling)
+static char *put_any_float(char *at, uint64_t bits, enum number_spelling spelling)
 {
     uint64_t size = bits << 1 >> 1, digits;
     char *end;
     int power;
 
+    if (!number_text_is_finite(bits) && spelling == NUMBER_PRINTF)
+        return stpcpy(stpcpy(at, bits == size ? "" : "-"), bits << 12 != 0 ? "nan" : "inf");
+    if (!number_text_is_finite(bits))
+        return stpcpy(at, bits << 12 != 0 ? "NaN" : bits == size ? "+Inf" : "-Inf");
     *at = '-';
     at += bits >> 63;
-    end = put_few_decimals(at, size);
+    end = put_few_decimals(at, size, spellings[spelling].few_end);
     if (end != NULL)
         return end;
+    if (size == 0)
+        return stpcpy(at, "0e+00");
     digits = shortest(size, &power);
     if (digits % 10 == 0) { /* It has at most 16 digits then. */
         digits = drop_zeros(digits, E8, 8, &power);
@@ -277,17 +291,13 @@ static inline char *put_finite(char *at, uint64_t bits, enum spelling spelling)
 
 char *number_text_float(char *at, uint64_t bits, bool exponents)
 {
-    if (!number_text_is_finite(bits))
-        return stpcpy(at, bits << 12 != 0 ? "NaN" : bits >> 63 == 0 ? "+Inf" : "-Inf");
-    return put_finite(at, bits, exponents ? SPELLING_JSON : SPELLING_PLAIN);
+    return put_any_float(at, bits, exponents ? NUMBER_JSON : NUMBER_PLAIN);
 }
 
-char *number_text_value(char *at, enum field_type type, uint64_t bits)
+char *number_text_as(char *at, enum field_type type, uint64_t bits, enum number_spelling spelling)
 {
-    if (type == FIELD_FLOAT && number_text_is_finite(bits))
-        return put_finite(at, bits, SPELLING_PRINTF);
     if (type == FIELD_FLOAT)
-        return stpcpy(stpcpy(at, bits >> 63 ? "-" : ""), bits << 12 != 0 ? "nan" : "inf");
+        return put_any_float(at, bits, spelling);
     if (type == FIELD_BOOL)
         return stpcpy(at, bits != 0 ? "true" : "false");
     return type == FIELD_INT ? number_text_int(at, (int64_t)bits) : number_text_uint(at, bits);

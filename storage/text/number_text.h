@@ -2,8 +2,8 @@
  * number_text.h - formats numbers and timestamps as text.
  *
  * The functions that take `at` write there, and return the end of their text, which has no NUL.
- * They may use all NUMBER_TEXT_VALUE_SIZE bytes from `at` on, and number_text_float() all
- * NUMBER_TEXT_CAPACITY. Except for number_text_value(), they match the output of Go.
+ * They may use all NUMBER_TEXT_VALUE_SIZE bytes from `at` on, and with NUMBER_PLAIN or NUMBER_JSON
+ * all NUMBER_TEXT_CAPACITY.
  *
  * Thread   Any.
  */
@@ -28,13 +28,24 @@ struct number_text_prefix {
 /** As number_text_int(), but faster for large numbers that are close together, such as times. */
 char *number_text_near(char *at, int64_t value, struct number_text_prefix *prefix);
 
-/** A float, by its bits, with the fewest digits that read back the same; or NaN, +Inf, -Inf. With
- * `exponents`, one below 1e-6 or from 1e+21 on is written like these. */
-char *number_text_float(char *at, uint64_t bits, bool exponents);
+/* Which floats get an exponent. All have the fewest digits that read back the same. */
+enum number_spelling {
+    NUMBER_PLAIN,      /* None. This and the next three write NaN, +Inf and -Inf. */
+    NUMBER_JSON,       /* Go's JSON: 1e-7, 0.000001, 100000000000000000000, 1e+21. */
+    NUMBER_COMPACT,    /* Go's format 'g': 1e-05, 0.0001, 100000, 1e+06. */
+    NUMBER_SCIENTIFIC, /* Go's format 'e': 1e+00. */
+    NUMBER_PRINTF,     /* As "%.15g": 1e-05, 0.0001, 1e+15, 1234567890123456, nan, -inf. */
+};
 
-/** A number or a boolean as the CLI and line protocol spell it. A float has the fewest digits that
- * read back the same, in the layout of "%.15g": 0.0001, 1e-05, 1e+15, nan, -inf. */
-char *number_text_value(char *at, enum field_type type, uint64_t bits);
+/** A number, by its bits, or a boolean. */
+char *number_text_as(char *at, enum field_type type, uint64_t bits, enum number_spelling spelling);
+/** A float as NUMBER_JSON with `exponents`, and otherwise as NUMBER_PLAIN. */
+char *number_text_float(char *at, uint64_t bits, bool exponents);
+/** A value as the CLI and line protocol spell it. */
+static inline char *number_text_value(char *at, enum field_type type, uint64_t bits)
+{
+    return number_text_as(at, type, bits, NUMBER_PRINTF);
+}
 /** Append `before`, and then such a value. A failed allocation sets `out->failed`. */
 void number_text_put(struct bytes *out, struct slice before, enum field_type type, uint64_t bits);
 

@@ -139,14 +139,7 @@ static void put_term(struct bytes *out, const struct line_field *field)
         quoted_text_influxql(out, '\'', field->text);
         return;
     }
-    if (field->type == FIELD_BOOL)
-        end = stpcpy(text, field->bits != 0 ? "true" : "false");
-    else if (field->type == FIELD_INT)
-        end = number_text_int(text, (int64_t)field->bits);
-    else if (field->type == FIELD_UINT)
-        end = number_text_uint(text, field->bits);
-    else
-        end = number_text_float(text, field->bits, false);
+    end = number_text_as(text, field->type, field->bits, NUMBER_PLAIN);
     if (field->type == FIELD_FLOAT && memchr(text, '.', (size_t)(end - text)) == NULL)
         end = mempcpy(end, ".0", 2);
     bytes_put(out, text, (size_t)(end - text));

@@ -135,17 +135,14 @@ struct spelled {
 
 static struct spelled spell(const struct line_field *field)
 {
-    struct millrace_value value = {.type = (enum millrace_type)field->type, .as.u = field->bits};
     struct spelled spelled;
 
-    if (field->type == FIELD_BOOL)
-        value.as.b = field->bits != 0;
     if (field->type == FIELD_STRING)
         (void)snprintf(spelled.text, sizeof spelled.text, "\"%s\"", quote(field->text).text);
     else if (field->type == FIELD_FLOAT && marker_is(field->bits))
         (void)snprintf(spelled.text, sizeof spelled.text, "a staleness marker");
     else
-        cli_print_number(&value, spelled.text);
+        *number_text_value(spelled.text, field->type, field->bits) = '\0';
     return spelled;
 }
 

@@ -70,12 +70,6 @@ bool cli_print_name_columns(struct millrace_result *result)
 
 /* ---- Cells --------------------------------------------------------------------------------- */
 
-void cli_print_number(const struct millrace_value *value, char out[CLI_PRINT_CELL_MAX])
-{
-    *number_text_value(out, (enum field_type)value->type,
-                       value->type == MILLRACE_BOOL_TYPE ? value->as.b != 0 : value->as.u) = '\0';
-}
-
 void cli_print_time(int64_t time_ns, char out[CLI_PRINT_CELL_MAX])
 {
     (void)cli_print_time_ahead(time_ns, 0, out);

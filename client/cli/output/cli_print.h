@@ -17,9 +17,6 @@
 
 enum { CLI_PRINT_CELL_MAX = NUMBER_TEXT_VALUE_SIZE };
 
-/** Format a number as the shortest text that reads back as the same float. Not for strings. */
-void cli_print_number(const struct millrace_value *value, char out[CLI_PRINT_CELL_MAX]);
-
 /** Format a time as RFC 3339, by the clock of --zone. */
 void cli_print_time(int64_t time_ns, char out[CLI_PRINT_CELL_MAX]);
 /** The same for a clock that is `offset_s` ahead of UTC, unless that is 0. Returns the text. */

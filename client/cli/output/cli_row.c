@@ -138,14 +138,6 @@ static void print_line(struct cli_row_printer *printer, int64_t time_ns,
 
 /* ---- CSV: columns -------------------------------------------------------------------------- */
 
-static int compare(const struct bytes *own, struct slice name)
-{
-    size_t size = own->size < name.size ? own->size : name.size;
-    int order = memcmp(own->data, name.data, size);
-
-    return order != 0 ? order : (own->size > name.size) - (own->size < name.size);
-}
-
 /* Find the place of a tag's name in the sorted columns, or where it belongs. */
 static uint32_t find_tag(const struct cli_row_printer *printer, struct slice name)
 {
@@ -154,7 +146,7 @@ static uint32_t find_tag(const struct cli_row_printer *printer, struct slice nam
     while (low < high) {
         uint32_t middle = low + (high - low) / 2;
 
-        if (compare(&printer->tags[middle], name) < 0)
+        if (slice_compare(bytes_slice(&printer->tags[middle]), name) < 0)
             low = middle + 1;
         else
             high = middle;
@@ -167,7 +159,7 @@ bool cli_row_expect_tag(struct cli_row_printer *printer, struct slice name)
     uint32_t at = find_tag(printer, name);
     struct bytes own = {0};
 
-    if (at < printer->tag_count && compare(&printer->tags[at], name) == 0)
+    if (at < printer->tag_count && slice_equal(bytes_slice(&printer->tags[at]), name))
         return true;
     bytes_put(&own, name.data, name.size);
     if (printer->tag_count == CLI_ROW_TAGS_MAX || own.failed) {

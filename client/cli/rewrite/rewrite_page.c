@@ -813,18 +813,11 @@ static void put_series_name(struct slice key, struct bytes *out)
 static void put_value(struct slice key, const char *name, enum field_type type,
                       const uint64_t *bits, struct bytes *out)
 {
-    struct millrace_value value = {.type = (enum millrace_type)type};
-    char text[CLI_PRINT_CELL_MAX];
-
     put_series_name(key, out);
     bytes_put_text(out, " ");
     bytes_put_text(out, quote(slice_from_text(name)).text);
-    if (bits == NULL || type == FIELD_STRING)
-        return;
-    value.as.u = *bits;
-    cli_print_number(&value, text);
-    bytes_put_text(out, "=");
-    bytes_put_text(out, text);
+    if (bits != NULL && type != FIELD_STRING)
+        number_text_put(out, slice_from_text("="), type, *bits);
 }
 
 void rewrite_page_note_refusal(const struct rewrite_page *page, struct rewrite_job *job,

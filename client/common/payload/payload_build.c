@@ -432,13 +432,7 @@ static enum err to_string(struct payload *payload, struct line_field *field)
     field->type = FIELD_STRING;
     if (field->text.size > 0) /* As the device wrote it. */
         return ERR_OK;
-    if (type == FIELD_BOOL)
-        end = stpcpy(text, field->bits != 0 ? "true" : "false");
-    else if (type == FIELD_FLOAT)
-        end = number_text_float(text, field->bits, true);
-    else
-        end = type == FIELD_INT ? number_text_int(text, (int64_t)field->bits)
-                                : number_text_uint(text, field->bits);
+    end = number_text_as(text, type, field->bits, NUMBER_JSON);
     return payload_build_join(payload, (struct slice){text, (size_t)(end - text)}, PAYLOAD_TEXT(""),
                               PAYLOAD_TEXT(""), &field->text);
 }

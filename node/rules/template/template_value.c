@@ -8,9 +8,10 @@
 
 #include "node/query/promql/series/promql_labels.h"
 #include "node/rules/template/template.h"
+#include "storage/text/number_text.h"
 #include "storage/text/quoted_text.h"
 
-enum { DIGITS_CAPACITY = 40, WIDTH_MAX = 500 };
+enum { WIDTH_MAX = 500 };
 
 /* One directive of a format, such as %-8.2f. */
 struct directive {
@@ -56,46 +57,17 @@ void template_value_put(struct bytes *out, const char *format, ...)
     bytes_put_text(out, text);
 }
 
-static bool put_special(struct bytes *out, double number)
+static void put_spelled(struct bytes *out, double number, enum number_spelling spelling)
 {
-    if (!isfinite(number))
-        bytes_put_text(out, isnan(number) ? "NaN" : number > 0 ? "+Inf" : "-Inf");
-    return !isfinite(number);
-}
+    char text[NUMBER_TEXT_VALUE_SIZE];
 
-/* Returns the number of decimals. */
-static int shortest(double number, char text[DIGITS_CAPACITY])
-{
-    for (int decimals = 0;; decimals++) {
-        (void)snprintf(text, DIGITS_CAPACITY, "%.*e", decimals, number);
-        if (decimals >= 16 || strtod(text, NULL) == number)
-            return decimals;
-    }
+    bytes_put(out, text,
+              (size_t)(number_text_as(text, FIELD_FLOAT, float_to_bits(number), spelling) - text));
 }
 
 void template_value_print_exponent(struct bytes *out, double number)
 {
-    char text[DIGITS_CAPACITY];
-
-    if (put_special(out, number))
-        return;
-    (void)shortest(number, text);
-    bytes_put_text(out, text);
-}
-
-static void print_float(struct bytes *out, double number)
-{
-    char text[DIGITS_CAPACITY];
-    int decimals, exponent;
-
-    if (put_special(out, number))
-        return;
-    decimals = shortest(number, text);
-    exponent = (int)strtol(text + strcspn(text, "e") + 1, NULL, 10);
-    if (exponent < -4 || exponent >= 6)
-        bytes_put_text(out, text);
-    else
-        template_value_put(out, "%.*f", decimals > exponent ? decimals - exponent : 0, number);
+    put_spelled(out, number, NUMBER_SCIENTIFIC);
 }
 
 static void print_labels(struct bytes *out, struct slice labels)
@@ -117,7 +89,7 @@ static void print_sample(struct bytes *out, struct slice labels, double value)
     bytes_put_u8(out, '{');
     print_labels(out, labels);
     bytes_put_u8(out, ' ');
-    print_float(out, value);
+    put_spelled(out, value, NUMBER_COMPACT);
     bytes_put_u8(out, '}');
 }
 
@@ -141,7 +113,7 @@ void template_value_print(struct bytes *out, struct template_value value)
     else if (value.kind == TEMPLATE_INT)
         template_value_put(out, "%.0f", value.number);
     else if (value.kind == TEMPLATE_FLOAT)
-        print_float(out, value.number);
+        put_spelled(out, value.number, NUMBER_COMPACT);
     else if (value.kind == TEMPLATE_LABELS)
         print_labels(out, value.text);
     else if (value.kind == TEMPLATE_SAMPLE)
@@ -205,18 +177,18 @@ static bool format_float(struct bytes *out, struct directive directive, double n
 
     if (memchr("vfFeg", directive.verb, 5) == NULL)
         return false;
-    if (put_special(out, number))
-        return true;
-    if (directive.plus && !signbit(number))
+    if (directive.plus && !signbit(number) && isfinite(number))
         bytes_put_u8(out, '+');
-    if (directive.verb == 'f' || directive.verb == 'F')
+    if (!isfinite(number))
+        put_spelled(out, number, NUMBER_COMPACT);
+    else if (directive.verb == 'f' || directive.verb == 'F')
         template_value_put(out, "%.*f", precision, number);
     else if (directive.verb == 'e')
         template_value_put(out, "%.*e", precision, number);
     else if (directive.precision >= 0)
         template_value_put(out, "%.*g", precision, number);
     else
-        print_float(out, number);
+        put_spelled(out, number, NUMBER_COMPACT);
     return true;
 }
 

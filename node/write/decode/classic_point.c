@@ -72,41 +72,17 @@ enum err classic_point_label(struct classic_point *point, struct tag label)
     return ERR_OK;
 }
 
-/* Respell a plain decimal as OpenMetrics does: 1.0, 0.25, 1.5e-05, 1.048576e+06. */
-static char *put_scraped(char *at, struct slice plain)
-{
-    const char *first = plain.data, *end = plain.data + plain.size;
-    const char *point = memchr(plain.data, '.', plain.size);
-    int exponent;
-
-    while (first < end && (*first < '1' || *first > '9'))
-        first++;
-    exponent = (int)((point != NULL ? point : end) - first);
-    exponent -= exponent > 0;
-    if (exponent >= -4 && exponent < 6)
-        return put_text(put_text(at, plain), (struct slice){".0", point != NULL ? 0 : 2});
-    while (end[-1] == '0')
-        end--;
-    at = put_text(at, (struct slice){"-", plain.data[0] == '-'});
-    for (const char *digit = first; digit < end; digit++) {
-        if (*digit != '.')
-            *at++ = *digit;
-        if (digit == first && digit + 1 < end)
-            *at++ = '.';
-    }
-    at = put_text(at, (struct slice){exponent < 0 ? "e-0" : "e+0", abs(exponent) < 10 ? 3 : 2});
-    return number_text_uint(at, (uint64_t)abs(exponent));
-}
-
+/* OpenMetrics spells a bound as 1.0, 0.25, 1.5e-05 or 1.048576e+06. */
 static char *put_bound(char *at, struct slice name, double bound, bool is_native)
 {
-    char plain[NUMBER_TEXT_CAPACITY], scraped[NUMBER_TEXT_CAPACITY];
-    char *end = number_text_float(plain, float_to_bits(bound), false);
-    struct slice text = {plain, (size_t)(end - plain)};
+    char text[NUMBER_TEXT_CAPACITY];
+    char *end = number_text_as(text, FIELD_FLOAT, float_to_bits(bound),
+                               is_native ? NUMBER_COMPACT : NUMBER_PLAIN);
 
-    if (is_native && isfinite(bound))
-        text = (struct slice){scraped, (size_t)(put_scraped(scraped, text) - scraped)};
-    return put_text(put_label(at, name, text.size), text);
+    *end = '\0';
+    if (is_native && isfinite(bound) && strpbrk(text, ".e") == NULL)
+        end = stpcpy(end, ".0");
+    return put_text(put_label(at, name, (size_t)(end - text)), slice_from_text(text));
 }
 
 struct slice classic_point_head(struct classic_point *point, uint32_t row)

@@ -176,6 +176,24 @@ static inline __attribute__((always_inline)) char *put_string(struct bytes *out,
     return number_text_reserve(out, RESERVE);
 }
 
+/* Write the cells of one row, and its end. */
+static inline __attribute__((always_inline)) void
+put_cells(struct influxql_response *response, const struct influxql_cell *cells, bool json)
+{
+    struct bytes *out = response->out;
+    char *at = number_text_reserve(out, RESERVE);
+
+    for (uint32_t i = 0, count = response->column_count; i < count && at != NULL; i++) {
+        *at++ = json && i == 0 ? '[' : ',';
+        end_at(out, cells[i].type == FIELD_STRING ? at : put_value(response, at, &cells[i], json));
+        if (cells[i].type == FIELD_STRING)
+            (json ? quoted_text_json : csv_text)(out, cells[i].text);
+        at = number_text_reserve(out, RESERVE);
+    }
+    if (at != NULL)
+        end_at(out, mempcpy(at, json ? "]" : "\n", 1));
+}
+
 /* ---- Runs ---------------------------------------------------------------------------------- */
 
 /* Make sure that `size` bytes follow `at`, which is the end of the output. *end is the end of its
@@ -348,22 +366,11 @@ static uint32_t csv_run(struct influxql_response *response, const struct influxq
 static void csv_row(struct influxql_response *response, const struct influxql_cell *cells)
 {
     struct text *text = text_of(response);
-    struct bytes *out = response->out;
 
     if (text == NULL)
         return;
-    put_all(out, &text->head);
-    for (uint32_t i = 0; i < response->column_count; i++) {
-        char *at = number_text_reserve(out, RESERVE);
-
-        if (at == NULL)
-            return;
-        *at = ',';
-        end_at(out, put_value(response, at + 1, &cells[i], false));
-        if (cells[i].type == FIELD_STRING)
-            csv_text(out, cells[i].text);
-    }
-    bytes_put_text(out, "\n");
+    put_all(response->out, &text->head);
+    put_cells(response, cells, false);
 }
 
 static void csv_error(struct bytes *out, const char *error)
@@ -548,34 +555,6 @@ static void pretty_row(struct influxql_response *response, const struct influxql
     }
 }
 
-static inline void plain_row(struct influxql_response *response, const struct influxql_cell *cells,
-                             bool first)
-{
-    struct bytes *out = response->out;
-    char *at;
-
-    if (first)
-        bytes_put_text(out, ",\"values\":");
-    at = number_text_reserve(out, RESERVE);
-    if (at == NULL)
-        return;
-    *at++ = first ? '[' : ',';
-    for (uint32_t i = 0, count = response->column_count; i < count; i++) {
-        *at++ = i == 0 ? '[' : ',';
-        if (cells[i].type == FIELD_STRING) {
-            end_at(out, at);
-            quoted_text_json(out, cells[i].text);
-        } else {
-            end_at(out, put_value(response, at, &cells[i], true));
-        }
-        at = number_text_reserve(out, RESERVE);
-        if (at == NULL)
-            return;
-    }
-    *at = ']';
-    end_at(out, at + 1);
-}
-
 static void json_row(struct influxql_response *response, const struct influxql_cell *cells)
 {
     struct text *text = text_of(response);
@@ -587,10 +566,13 @@ static void json_row(struct influxql_response *response, const struct influxql_c
         open_result(response, ",\"series\":[{");
         put_all(response->out, &text->head);
     }
-    if (response->style.pretty)
+    if (response->style.pretty) {
         pretty_row(response, cells, text->rows == 0);
-    else
-        plain_row(response, cells, text->rows == 0);
+    } else {
+        syntax(&(struct json_writer){.out = response->out},
+               text->rows == 0 ? ",\"values\":[" : ",");
+        put_cells(response, cells, true);
+    }
     text->rows++;
 }
 

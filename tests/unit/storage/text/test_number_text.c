@@ -175,6 +175,27 @@ Test(number_text, a_value_has_only_the_digits_that_it_needs)
     bytes_fini(&out);
 }
 
+Test(number_text, each_spelling_has_its_own_limits_for_exponents)
+{
+    static const struct {
+        enum number_spelling spelling;
+        const char *texts[8];
+    } cases[] = {
+        {NUMBER_COMPACT,
+         {"-0", "9e-05", "0.0001", "999999.5", "1e+06", "1.048576e+06", "NaN", "+Inf"}},
+        {NUMBER_SCIENTIFIC,
+         {"0e+00", "-0e+00", "1e+00", "2.5e-01", "1.2e+01", "1e+100", "NaN", "-Inf"}},
+    };
+
+    for (size_t i = 0; i < 16; i++) {
+        const char *expected = cases[i / 8].texts[i % 8];
+
+        *number_text_as(text, FIELD_FLOAT, float_to_bits(strtod(expected, NULL)),
+                        cases[i / 8].spelling) = '\0';
+        cr_assert_str_eq(text, expected);
+    }
+}
+
 /* Only subnormal floats and powers of two can have a shorter text than printf() finds. */
 Test(number_text, a_float_value_is_the_first_precision_of_printf_that_reads_back)
 {

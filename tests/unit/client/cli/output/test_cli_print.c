@@ -141,7 +141,7 @@ Test(cli_print, floats_read_back_as_they_were)
         memcpy(&value.as.f, &bits, sizeof bits);
         if (!isfinite(value.as.f))
             continue;
-        cli_print_number(&value, text);
+        *number_text_value(text, FIELD_FLOAT, bits) = '\0';
         back = strtod(text, NULL);
         cr_assert_eq(memcmp(&back, &value.as.f, sizeof back), 0, "%s", text);
     }
