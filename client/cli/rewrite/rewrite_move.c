@@ -10,6 +10,7 @@
 
 enum {
     MOVE_PASSES_MAX = 12,
+    MOVE_PIECE_ROWS = 512,
     MOVE_SPAN_ROWS = 1 << 16, /* In the first pass. Each later one has spans of an eighth. */
 };
 
@@ -84,27 +85,39 @@ static enum err copy_page(struct rewrite_page *page, struct rewrite_job *job)
     return err == ERR_OK ? rewrite_page_look_up(page, job, REWRITE_FOUND, 0) : err;
 }
 
-static enum err delete_if_copied(struct move_pass *pass, uint32_t row)
+/* Delete each of these rows whose values are all copied. It goes field by field, since the arrays
+ * of all fields at once would not stay in the cache. */
+static enum err delete_if_copied(struct move_pass *pass, uint32_t first, uint32_t count)
 {
     const struct rewrite_page *page = &pass->page;
-    uint32_t values = 0, copies = 0;
-    uint64_t digest = 0;
+    const int64_t *times_ns = page->times_ns + first;
+    struct {
+        uint64_t digest;
+        uint32_t values, copies;
+    } rows[MOVE_PIECE_ROWS];
+    enum err err = ERR_OK;
 
+    memset(rows, 0, count * sizeof *rows);
     for (const struct rewrite_column *field = page->fields;
          field < page->fields + page->field_count; field++) {
-        if (field->cells[row] == 0)
-            continue;
-        values++;
-        copies += is_copied(field, row);
-        digest += removal_hash(page->times_ns[row], field->before[row]);
+        for (uint32_t i = 0; i < count; i++) {
+            if (field->cells[first + i] == 0)
+                continue;
+            rows[i].values++;
+            rows[i].copies += is_copied(field, first + i);
+            rows[i].digest += removal_hash(times_ns[i], field->before[first + i]);
+        }
     }
-    if (values == 0 || copies < values) {
-        pass->changed += values > 0;
-        rewrite_delete_skip(&pass->deletion);
-        return ERR_OK;
+    for (uint32_t i = 0; i < count && err == ERR_OK; i++) {
+        if (rows[i].values == 0 || rows[i].copies < rows[i].values) {
+            pass->changed += rows[i].values > 0;
+            rewrite_delete_skip(&pass->deletion);
+        } else {
+            pass->values += rows[i].values;
+            err = rewrite_delete_add(&pass->deletion, times_ns[i], rows[i].digest);
+        }
     }
-    pass->values += values;
-    return rewrite_delete_add(&pass->deletion, page->times_ns[row], digest);
+    return err;
 }
 
 static enum err move_page(struct move_pass *pass)
@@ -118,8 +131,9 @@ static enum err move_page(struct move_pass *pass)
         const struct rewrite_run *run = &page->runs[i];
 
         err = rewrite_delete_series(&pass->deletion, run->source);
-        for (uint32_t row = run->first; row < run->first + run->count && err == ERR_OK; row++)
-            err = delete_if_copied(pass, row);
+        for (uint32_t at = 0; at < run->count && err == ERR_OK; at += MOVE_PIECE_ROWS)
+            err =
+                delete_if_copied(pass, run->first + at, min_u32(run->count - at, MOVE_PIECE_ROWS));
     }
     cli_progress_show(0, pass->job->values + pass->values);
     return err;

@@ -11,7 +11,7 @@
 #include "storage/text/quote.h"
 
 enum {
-    GROUP_RUNS_MAX = 8192, /* The runs of one lookup. */
+    GROUP_RUNS_MAX = 4096,
     PAGE_BYTES = 4 << 20,
     SMALL_PAGE_BYTES = 1024, /* For tests. */
 };
@@ -176,6 +176,7 @@ static void find_rival_fields(struct rewrite_page *page, const struct rewrite_co
          field++) {
         if (field == renamed || strcmp(field->name, renamed->name) != 0)
             continue;
+        page->has_equal_names = true;
         for (uint32_t row = 0; row < page->rows; row++)
             if (field->cells[row] != 0 && renamed->cells[row] != 0)
                 renamed->cells[row] |= REWRITE_RIVAL;
@@ -265,7 +266,7 @@ static void clear_page(struct rewrite_page *page)
     page->columns = (struct columns){0};
     page->rows = page->field_count = page->run_count = 0;
     page->value_count = 0;
-    page->is_written = false;
+    page->has_equal_names = page->is_written = false;
 }
 
 /* Append the rows from *place on, as many as one response has. */
@@ -406,6 +407,9 @@ struct page_lookup {
     struct query_match where[QUERY_TAGS_MAX];
     struct bytes values[QUERY_TAGS_MAX]; /* The texts of `where`. */
     const char *fields[REWRITE_FIELDS_MAX];
+    /* The runs of the present group, which one query looks up in one shard. */
+    const struct rewrite_run *group[GROUP_RUNS_MAX];
+    uint32_t group_count;
     struct slice texts[GROUP_RUNS_MAX];
     /* The pairs of fields of `page` and `other` that have the same target. */
     struct field_pair {
@@ -538,15 +542,17 @@ static void add_condition_on(struct page_lookup *lookup, struct query_match cond
         lookup->where[lookup->what.where_count++] = condition;
 }
 
-/* Select the values that a tag has in the runs from `first` up to `end`. */
-static enum err select_values(struct page_lookup *lookup, const struct column *tag, uint32_t first,
-                              uint32_t end)
+/* Select the values that a tag has in the group. */
+static enum err select_values(struct page_lookup *lookup, const struct column *tag)
 {
     struct bytes *text = &lookup->values[lookup->what.where_count];
     uint32_t count = 0;
 
-    for (uint32_t i = first; i < end; i++)
-        lookup->texts[count++] = tag_at(tag, lookup->page->runs[i].first);
+    /* Neighbors often share a value, which then needs no sorting. */
+    for (uint32_t i = 0; i < lookup->group_count; i++) {
+        lookup->texts[count] = tag_at(tag, lookup->group[i]->first);
+        count += count == 0 || !slice_equal(lookup->texts[count], lookup->texts[count - 1]);
+    }
     count = series_selector_set_sort(lookup->texts, count);
     bytes_clear(text);
     if (count == 1)
@@ -561,7 +567,7 @@ static enum err select_values(struct page_lookup *lookup, const struct column *t
     return ERR_OK;
 }
 
-static enum err select_series(struct page_lookup *lookup, uint32_t first, uint32_t end)
+static enum err select_series(struct page_lookup *lookup)
 {
     const struct rewrite_request *request = lookup->job->request;
     const struct columns *columns = &lookup->page->columns;
@@ -577,24 +583,8 @@ static enum err select_series(struct page_lookup *lookup, uint32_t first, uint32
          i < columns->count && lookup->what.where_count < QUERY_TAGS_MAX && err == ERR_OK; i++)
         if (columns->columns[i].kind == COLUMN_TAG &&
             rewrite_request_tag(request, columns->columns[i].name) == NULL)
-            err = select_values(lookup, &columns->columns[i], first, end);
+            err = select_values(lookup, &columns->columns[i]);
     return err;
-}
-
-static bool may_have_rows(const struct page_lookup *lookup, uint32_t first, uint32_t end,
-                          uint32_t shard)
-{
-    for (const struct rewrite_run *run = lookup->page->runs + first; run < lookup->page->runs + end;
-         run++) {
-        uint64_t hash = lookup->flag == REWRITE_FOUND
-                            ? run->hash
-                            : key_hash(run->source.data, run->source.size);
-
-        if (!run->stays &&
-            (lookup->flag == REWRITE_RIVAL || key_shard(hash, lookup->job->shards) == shard))
-            return true;
-    }
-    return false;
 }
 
 /* A digest does not hash the names of fields, so each field's is weighted by its name. */
@@ -629,7 +619,7 @@ static uint64_t expected_digest(const struct rewrite_page *page, const struct re
     return digest;
 }
 
-/* Add the digest of the group's targets in the lookup's shard. */
+/* Add the digest of the group's targets. */
 static enum err add_stored_digest(struct page_lookup *lookup, uint64_t *digest)
 {
     struct query *query = changes_reader_query(&lookup->range, lookup->what.table);
@@ -655,90 +645,112 @@ static enum err add_stored_digest(struct page_lookup *lookup, uint64_t *digest)
 
 /* Compare by digests, which is cheaper than reading the rows. If they differ, nothing is known,
  * since the query may also have covered other rows. */
-static enum err find_by_digest(struct page_lookup *lookup, uint32_t first, uint32_t end,
-                               bool *ret_found)
+static enum err find_by_digest(struct page_lookup *lookup, bool *ret_found)
 {
     const struct rewrite_page *page = lookup->page;
-    uint32_t row = page->runs[first].first;
-    uint32_t count = page->runs[end - 1].first + page->runs[end - 1].count - row;
     uint64_t stored = 0, expected = 0;
-    enum err err = ERR_OK;
+    enum err err = add_stored_digest(lookup, &stored);
 
-    for (uint32_t shard = 0; shard < lookup->job->shards && err == ERR_OK; shard++) {
-        lookup->range.shard = shard;
-        if (may_have_rows(lookup, first, end, shard))
-            err = add_stored_digest(lookup, &stored);
-    }
-    for (uint32_t i = first; i < end; i++)
-        expected += expected_digest(page, &page->runs[i]);
+    for (uint32_t i = 0; i < lookup->group_count; i++)
+        expected += expected_digest(page, lookup->group[i]);
     *ret_found = err == ERR_OK && stored == expected;
     for (struct rewrite_column *field = page->fields;
          *ret_found && field < page->fields + page->field_count; field++) {
         struct rewrite_column copy = {.before = field->after, .cells = field->cells};
 
-        join_fields(REWRITE_FOUND, &(struct field_pair){field, &copy}, row, row, count);
-    }
-    return err;
-}
+        for (uint32_t i = 0; i < lookup->group_count; i++) {
+            const struct rewrite_run *run = lookup->group[i];
 
-static enum err look_up_group(struct page_lookup *lookup, uint32_t first, uint32_t end)
-{
-    const struct rewrite_page *page = lookup->page;
-    struct changes_range *range = &lookup->range;
-    int64_t last_ns = INT64_MIN;
-    bool is_found = false;
-    enum err err = select_series(lookup, first, end);
-
-    range->from_ns = INT64_MAX;
-    for (uint32_t i = first; i < end; i++) {
-        range->from_ns = min_i64(range->from_ns, page->times_ns[page->runs[i].first]);
-        last_ns = max_i64(last_ns, last_time(page, &page->runs[i]));
-    }
-    range->to_ns = last_ns + (last_ns < INT64_MAX);
-    if (err == ERR_OK && lookup->expects_copies)
-        err = find_by_digest(lookup, first, end, &is_found);
-    for (range->shard = 0; range->shard < lookup->job->shards && err == ERR_OK && !is_found;
-         range->shard++) {
-        struct query_place place = CHANGES_PLACE_FIRST;
-
-        if (!may_have_rows(lookup, first, end, range->shard))
-            continue;
-        while (err == ERR_OK && place.series != QUERY_PLACE_END) {
-            clear_page(&lookup->other);
-            err = add_rows(&lookup->other, lookup->job, range, lookup->what, &place);
-            if (err == ERR_OK)
-                err = convert_rows(&lookup->other, lookup->job, lookup->flag == REWRITE_FOUND);
-            if (err == ERR_OK)
-                err = join_pages(lookup);
+            join_fields(REWRITE_FOUND, &(struct field_pair){field, &copy}, run->first, run->first,
+                        run->count);
         }
     }
     return err;
 }
 
+static enum err look_up_group(struct page_lookup *lookup)
+{
+    const struct rewrite_page *page = lookup->page;
+    struct changes_range *range = &lookup->range;
+    struct query_place place = CHANGES_PLACE_FIRST;
+    int64_t last_ns = INT64_MIN;
+    bool is_found = false;
+    enum err err = select_series(lookup);
+
+    range->from_ns = INT64_MAX;
+    for (uint32_t i = 0; i < lookup->group_count; i++) {
+        range->from_ns = min_i64(range->from_ns, page->times_ns[lookup->group[i]->first]);
+        last_ns = max_i64(last_ns, last_time(page, lookup->group[i]));
+    }
+    range->to_ns = last_ns + (last_ns < INT64_MAX);
+    if (err == ERR_OK && lookup->expects_copies)
+        err = find_by_digest(lookup, &is_found);
+    while (err == ERR_OK && !is_found && place.series != QUERY_PLACE_END) {
+        clear_page(&lookup->other);
+        err = add_rows(&lookup->other, lookup->job, range, lookup->what, &place);
+        if (err == ERR_OK)
+            err = convert_rows(&lookup->other, lookup->job, lookup->flag == REWRITE_FOUND);
+        if (err == ERR_OK)
+            err = join_pages(lookup);
+    }
+    return err;
+}
+
+/* Whether the lookup's shard can have what is looked up for a run. */
+static bool may_have_rows(const struct page_lookup *lookup, const struct rewrite_run *run)
+{
+    uint64_t hash =
+        lookup->flag == REWRITE_STALE ? key_hash(run->source.data, run->source.size) : run->hash;
+
+    return !run->stays && (lookup->flag == REWRITE_RIVAL ||
+                           key_shard(hash, lookup->job->shards) == lookup->range.shard);
+}
+
 /* The most bytes that a run adds to the patterns of its group. */
-static size_t patterns_size(const struct rewrite_page *page, uint32_t run)
+static size_t patterns_size(const struct rewrite_page *page, const struct rewrite_run *run)
 {
     size_t size = 0;
 
     for (uint32_t i = 0; i < page->columns.count; i++)
         if (page->columns.columns[i].kind == COLUMN_TAG)
-            size += alternative_size(tag_at(&page->columns.columns[i], page->runs[run].first));
+            size += alternative_size(tag_at(&page->columns.columns[i], run->first));
     return size;
+}
+
+/* Look up the runs from `first` up to `end` in the lookup's shard, in as few groups as possible. */
+static enum err look_up_runs(struct page_lookup *lookup, uint32_t first, uint32_t end)
+{
+    const struct rewrite_run *runs = lookup->page->runs;
+    enum err err = ERR_OK;
+
+    for (uint32_t at = first; at < end && err == ERR_OK;) {
+        size_t bytes = 0;
+
+        for (lookup->group_count = 0; at < end && lookup->group_count < GROUP_RUNS_MAX; at++) {
+            if (!may_have_rows(lookup, &runs[at]))
+                continue;
+            bytes += patterns_size(lookup->page, &runs[at]);
+            if (bytes > QUERY_PATTERN_MAX && lookup->group_count > 0)
+                break;
+            lookup->group[lookup->group_count++] = &runs[at];
+        }
+        if (lookup->group_count > 0)
+            err = look_up_group(lookup);
+    }
+    return err;
 }
 
 /* The first and the last run may be small parts of long series. In a group, they would be read for
  * the times of the other runs too. */
-static uint32_t end_of_group(const struct rewrite_page *page, uint32_t first)
+static enum err look_up_shard(struct page_lookup *lookup)
 {
-    size_t bytes = patterns_size(page, first);
-    uint32_t end = first + 1;
+    uint32_t count = lookup->page->run_count, second = min_u32(count, 1);
+    uint32_t last = max_u32(count - second, second);
+    enum err err = look_up_runs(lookup, 0, second);
 
-    for (; first > 0 && end + 1 < page->run_count && end - first < GROUP_RUNS_MAX; end++) {
-        bytes += patterns_size(page, end);
-        if (bytes > QUERY_PATTERN_MAX)
-            break;
-    }
-    return end;
+    if (err == ERR_OK)
+        err = look_up_runs(lookup, second, last);
+    return err == ERR_OK ? look_up_runs(lookup, last, count) : err;
 }
 
 static void begin_lookup(struct page_lookup *lookup)
@@ -778,9 +790,9 @@ enum err rewrite_page_look_up(struct rewrite_page *page, struct rewrite_job *job
     for (uint32_t i = 0; flag == REWRITE_FOUND && i < page->field_count; i++)
         for (uint8_t *cell = page->fields[i].cells, *end = cell + page->rows; cell < end; cell++)
             *cell &= (uint8_t)~REWRITE_FOUND;
-    for (uint32_t first = 0, end; first < page->run_count && err == ERR_OK; first = end) {
-        end = end_of_group(page, first);
-        err = look_up_group(lookup, first, end);
+    for (uint32_t shard = 0; shard < job->shards && err == ERR_OK; shard++) {
+        lookup->range.shard = shard;
+        err = look_up_shard(lookup);
     }
     for (uint32_t i = 0; job->request->replaces && i < page->field_count; i++)
         for (uint8_t *cell = page->fields[i].cells, *end = cell + page->rows; cell < end; cell++)

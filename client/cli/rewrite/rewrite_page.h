@@ -5,8 +5,8 @@
  *     rewrite_page_look_up()   what else is stored at their targets, as flags of the *cells*
  *     rewrite_write()          the cells with REWRITE_WRITE
  *
- * A lookup requests many series at once, by the sets of their tag values, and joins what comes back
- * with the page.
+ * A lookup requests many series of a shard at once, by the sets of their tag values, and joins what
+ * comes back with the page.
  *
  * Memory   About four times the page's size, and as much again during a lookup.
  * Thread   The job's.
@@ -53,7 +53,8 @@ struct rewrite_page {
     struct rewrite_run *runs;
     uint32_t field_count, run_count;
     uint64_t value_count;
-    bool is_written; /* A lookup then expects the new values. */
+    bool has_equal_names; /* Two of the fields have the same target. */
+    bool is_written;      /* A lookup then expects the new values. */
 
     /* The remaining members are private. */
     struct columns columns;

@@ -1,24 +1,29 @@
 #include "client/cli/rewrite/rewrite_write.h"
 
-#include <stdlib.h>
-
 #include "client/lib/call.h"
 #include "client/lib/client.h"
+#include "storage/base/check.h"
 #include "storage/base/integers.h"
 #include "storage/block/block_builder.h"
 
-enum { WRITE_BLOCK_BYTES = 2 << 20, WRITE_CONFLICTS_MAX = 64 };
+enum {
+    WRITE_BLOCK_BYTES = 2 << 20,
+    WRITE_CONFLICTS_MAX = 64,
+    /* A block gets its rows in pieces, field by field. A piece of several rows always fits. */
+    PIECE_ROWS = 128,
+    PIECE_TEXT_BYTES = 1 << 20,
+};
 
 struct page_writer {
     struct rewrite_page *page;
     struct rewrite_job *job;
     struct block_builder *builder;
-    struct slice *names; /* One for each field of the page. */
     uint32_t shard;
     uint32_t run, row; /* The first row that is not stored yet. */
     uint32_t rows_max; /* For the next block. */
     int64_t floor_ns;
-    struct block_number numbers[FIELD_COUNT_MAX];
+    uint32_t piece[PIECE_ROWS]; /* The rows that are being added. */
+    uint32_t piece_count, piece_rows_max;
 };
 
 /* ---- Requests ------------------------------------------------------------------------------ */
@@ -85,62 +90,96 @@ enum err rewrite_write_entry(struct rewrite_job *job, uint32_t shard, struct buf
 
 /* ---- Blocks -------------------------------------------------------------------------------- */
 
-static enum err add_cells(struct page_writer *writer, uint32_t series, uint32_t row)
+static size_t text_size_of(const struct rewrite_page *page, uint32_t row)
 {
-    const struct rewrite_page *page = writer->page;
-    uint32_t count = 0, numbers = 0;
-    enum err err;
+    size_t size = 0;
 
-    for (uint32_t i = 0; i < page->field_count; i++) {
-        const struct rewrite_column *field = &page->fields[i];
-
-        if ((field->cells[row] & REWRITE_WRITE) == 0)
-            continue;
-        if (count++ == FIELD_COUNT_MAX)
-            return err_set(ERR_TOO_LARGE, "a row has more than %d fields", FIELD_COUNT_MAX);
-        if (field->type != FIELD_STRING)
-            writer->numbers[numbers++] =
-                (struct block_number){writer->names[i], field->type, field->after[row]};
-    }
-    if (count == 0)
-        return ERR_OK;
-    if ((err = block_builder_row(writer->builder, series, page->times_ns[row])) != ERR_OK)
-        return err;
-    err = block_builder_numbers(writer->builder, writer->numbers, numbers);
-    for (uint32_t i = 0; numbers < count && i < page->field_count && err == ERR_OK; i++) {
-        const struct rewrite_column *field = &page->fields[i];
-
-        if (field->type == FIELD_STRING && (field->cells[row] & REWRITE_WRITE) != 0)
-            err = block_builder_string(writer->builder, writer->names[i].data,
-                                       writer->names[i].size, columns_text(field->source, row).data,
-                                       columns_text(field->source, row).size);
-    }
-    if (err != ERR_OK)
-        block_builder_undo_row(writer->builder);
-    return err;
+    for (uint32_t i = 0; i < page->field_count; i++)
+        if (page->fields[i].type == FIELD_STRING && page->fields[i].cells[row] != 0)
+            size += columns_text(page->fields[i].source, row).size;
+    return size;
 }
 
-static bool is_block_full(const struct page_writer *writer, uint32_t row)
+/* List the rows to write among the next ones before `end`, and return the first that is left. */
+static uint32_t choose_piece(struct page_writer *writer, uint32_t first, uint32_t end)
 {
-    return block_builder_rows(writer->builder) >= writer->rows_max ||
-           (row % 64 == 0 && block_builder_bytes(writer->builder) > WRITE_BLOCK_BYTES);
+    const struct rewrite_page *page = writer->page;
+    uint32_t room = writer->rows_max - block_builder_rows(writer->builder);
+    uint32_t count = min_u32(min_u32(end - first, room), writer->piece_rows_max), at = 0;
+    uint8_t cells[PIECE_ROWS] = {0};
+    bool has_texts = false;
+    size_t text_size = 0;
+
+    for (uint32_t i = 0; i < page->field_count; i++) {
+        const uint8_t *own = page->fields[i].cells + first;
+
+        has_texts |= page->fields[i].type == FIELD_STRING;
+        for (uint32_t k = 0; k < count; k++)
+            cells[k] |= own[k];
+    }
+    for (writer->piece_count = 0; at < count; at++) {
+        if ((cells[at] & REWRITE_WRITE) == 0 || page->times_ns[first + at] < writer->floor_ns)
+            continue;
+        text_size += has_texts ? text_size_of(page, first + at) : 0;
+        if (text_size > PIECE_TEXT_BYTES && writer->piece_count > 0)
+            break;
+        writer->piece[writer->piece_count++] = first + at;
+    }
+    return first + at;
+}
+
+static enum err add_column(struct page_writer *writer, const struct rewrite_column *field)
+{
+    const uint64_t *values = field->type == FIELD_STRING ? field->source->values : field->after;
+    uint8_t present[PIECE_ROWS], any = 0;
+    uint64_t bits[PIECE_ROWS];
+
+    for (uint32_t i = 0; i < writer->piece_count; i++) {
+        present[i] = field->cells[writer->piece[i]] & REWRITE_WRITE;
+        bits[i] = values[writer->piece[i]];
+        any |= present[i];
+    }
+    if (any == 0)
+        return ERR_OK;
+    return block_builder_column(writer->builder, slice_from_text(field->name), field->type,
+                                writer->piece_count, present, bits,
+                                (const char *)field->source->text.data);
+}
+
+/* ERR_LIMIT: the block is full. That can only befall a piece of one row, which is then undone. */
+static enum err add_piece(struct page_writer *writer, uint32_t series)
+{
+    const struct rewrite_page *page = writer->page;
+    enum err err = ERR_OK;
+
+    for (uint32_t i = 0; i < writer->piece_count && err == ERR_OK; i++)
+        err = block_builder_row(writer->builder, series, page->times_ns[writer->piece[i]]);
+    CHECK(err != ERR_LIMIT); /* The caller ends a block far below the builder's limits. */
+    for (uint32_t i = 0; i < page->field_count && err == ERR_OK; i++)
+        err = add_column(writer, &page->fields[i]);
+    CHECK(err != ERR_LIMIT || writer->piece_count == 1);
+    if (err == ERR_LIMIT)
+        block_builder_undo_row(writer->builder);
+    return err;
 }
 
 /* Add the rows of a run from *row on. ERR_LIMIT: the block is full. */
 static enum err add_run(struct page_writer *writer, const struct rewrite_run *run, uint32_t *row)
 {
-    uint32_t series = 0;
+    uint32_t series = 0, end = run->first + run->count;
     enum err err = block_builder_series(writer->builder, run->target.data, run->target.size,
                                         key_table_size(run->target.data, run->target.size),
                                         run->hash, BLOCK_ID_NONE, &series);
 
-    for (; err == ERR_OK && *row < run->first + run->count; ++*row) {
-        if (is_block_full(writer, *row))
+    while (err == ERR_OK && *row < end) {
+        uint32_t next;
+
+        if (block_builder_rows(writer->builder) >= writer->rows_max ||
+            block_builder_bytes(writer->builder) > WRITE_BLOCK_BYTES)
             return ERR_LIMIT;
-        if (writer->page->times_ns[*row] >= writer->floor_ns)
-            err = add_cells(writer, series, *row);
-        if (err != ERR_OK)
-            return err;
+        next = choose_piece(writer, *row, end);
+        if ((err = add_piece(writer, series)) == ERR_OK)
+            *row = next;
     }
     return err;
 }
@@ -260,24 +299,17 @@ static enum err write_shard(struct page_writer *writer)
 
 enum err rewrite_write(struct rewrite_page *page, struct rewrite_job *job)
 {
-    struct page_writer *writer = calloc(1, sizeof *writer);
-    struct slice *names = calloc(page->field_count + 1, sizeof *names);
-    enum err err = writer != NULL && names != NULL ? block_builder_new(&writer->builder)
-                                                   : err_set(ERR_NO_MEMORY, "a block of rows");
+    /* A block may be unable to take all fields, and a piece cannot take one of them twice. */
+    bool is_by_row = page->field_count > FIELD_COUNT_MAX || page->has_equal_names;
+    struct page_writer writer = {
+        .page = page, .job = job, .piece_rows_max = is_by_row ? 1 : PIECE_ROWS};
+    enum err err = block_builder_new(&writer.builder);
 
-    for (uint32_t i = 0; err == ERR_OK && i < page->field_count; i++)
-        names[i] = slice_from_text(page->fields[i].name);
-    for (uint32_t shard = 0; err == ERR_OK && shard < job->shards; shard++) {
-        writer->page = page;
-        writer->job = job;
-        writer->names = names;
-        writer->shard = shard;
-        writer->floor_ns = rewrite_job_floor(job);
-        err = write_shard(writer);
+    for (; err == ERR_OK && writer.shard < job->shards; writer.shard++) {
+        writer.floor_ns = rewrite_job_floor(job);
+        err = write_shard(&writer);
     }
     page->is_written = true;
-    block_builder_free(writer != NULL ? writer->builder : NULL);
-    free(names);
-    free(writer);
+    block_builder_free(writer.builder);
     return err;
 }

@@ -128,6 +128,15 @@ def test_a_row_that_is_read_in_pieces_moves_only_by_field(db):
     assert db.export("--table", "n") == ["n f7=7 1"]
 
 
+@pytest.mark.parametrize("field_of, renamed", [
+    (lambda n: f"f{n}={n}", ""), (lambda n: f"{'ab'[n % 2]}={n}", "--rename-field a=b"),
+    (lambda n: f's="{str(n) * (n % 50 * 100)}"', "")], ids=["many fields", "two into one", "long texts"])
+def test_rows_that_fill_blocks_in_other_ways(db, field_of, renamed):
+    write(db, *(f"m {field_of(n)} {n}" for n in range(1, 1200)))
+    must(rewrite(db, f"--rename-table n {renamed}"))
+    assert db.export() == sorted(f"n {field_of(n).replace('a=', 'b=')} {n}" for n in range(1, 1200))
+
+
 def test_a_condition_spares_the_rows_between_its_matches(db):
     rows = {time_ns: time_ns % 3 for time_ns in range(1, 400) if time_ns % 7}
     write(db, *(f"m v={value} {time_ns}" for time_ns, value in rows.items()))
