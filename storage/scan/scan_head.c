@@ -19,6 +19,7 @@ struct selection {
     const struct query *query;
     const struct scan_match *match;
     uint64_t series_bits; /* The head_bit() of each matching series. */
+    uint32_t too_old;     /* So many blocks at the start have no rows in the query's time. */
 };
 
 static uint64_t series_bits_of(const struct scan_match *match)
@@ -83,7 +84,7 @@ static bool blocks_exceed(const struct selection *selection, const struct head_b
     double rows = rows_needed(selection);
     uint64_t cost = 0;
 
-    while (count > 0 && cost <= most && rows > 0) {
+    while (count > selection->too_old && cost <= most && rows > 0) {
         const struct head_block *block = &blocks[--count];
         uint32_t series;
 
@@ -97,6 +98,23 @@ static bool blocks_exceed(const struct selection *selection, const struct head_b
                     min_u64(block->rows, series);
     }
     return cost > most;
+}
+
+/* Find a number of blocks at the start that all end before a time. A seal can lower `older_max_ns`,
+ * so this may not be the highest one. */
+static uint32_t count_before(const struct head_view *head, int64_t time_ns)
+{
+    uint32_t low = 0, high = head->count;
+
+    while (low + 1 < high) {
+        uint32_t middle = low + (high - low) / 2;
+
+        if (head->blocks[middle].older_max_ns < time_ns)
+            low = middle;
+        else
+            high = middle;
+    }
+    return low;
 }
 
 /* How many blocks have an index of at most `upto`. */
@@ -174,14 +192,16 @@ static enum err select_segments(const struct selection *selection, const struct 
 enum err scan_head_select(const struct snapshot *snapshot, const struct query *query,
                           const struct scan_match *match, struct bytes *sources)
 {
-    const struct selection selection = {snapshot->series, query, match, series_bits_of(match)};
     const struct head_view *head = &snapshot->head;
+    const struct selection selection = {snapshot->series, query, match, series_bits_of(match),
+                                        count_before(head, query->from_ns)};
     uint32_t first = 0;
     enum err err = ERR_OK;
 
     if (match->count > 0 && head->count > 0)
         err = select_segments(&selection, snapshot, sources, &first);
-    for (uint32_t i = first; i < head->count && match->count > 0 && err == ERR_OK; i++) {
+    for (uint32_t i = max_u32(first, selection.too_old);
+         i < head->count && match->count > 0 && err == ERR_OK; i++) {
         if (may_have_rows(&selection, &head->blocks[i])) {
             struct snapshot_source source = snapshot_block(&head->blocks[i]);
 

@@ -2,7 +2,8 @@
  * scan_head.h - select the sources of the head that may have rows of a query.
  *
  * The selection reads only the blocks' summaries (head.h). A block of another table, time or series
- * costs a few comparisons, and its entry is neither read nor counted.
+ * costs a few comparisons, and its entry is neither read nor counted. The blocks before the query's
+ * time are skipped by bisection.
  *
  * LAYOUTS   Older blocks may also exist as head segments (head_segment.h). Blocks divide the rows
  *           by time, and segments by series and field, so blocks are cheaper for the last minutes

@@ -14,6 +14,9 @@
  * last row, so each may come from a different replica. On the same replica, it reuses the series
  * that the previous one matched.
  *
+ * Planning windows costs something for each source, and a head can have thousands. A query for the
+ * last rows of a few series therefore first tries the time of the newest blocks alone.
+ *
  * Memory   Twice limits->memory_bytes, as for an aggregate, and up to 40 bytes for each series.
  * Thread   The scan's.
  */

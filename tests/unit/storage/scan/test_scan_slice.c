@@ -5,11 +5,13 @@
 #include <stdio.h>
 
 #include "storage/base/check.h"
+#include "storage/base/integers.h"
 #include "storage/block/block_builder.h"
 #include "storage/query/order_key.h"
 #include "storage/scan/scan_slice.h"
 #include "storage/store_orders.h"
 #include "tests/support/admit.h"
+#include "tests/support/seed.h"
 #include "tests/support/store_rig.h"
 
 enum { SERIES = 5000, LATE_EVERY = 50, LATE_NS = 1000000 };
@@ -125,6 +127,61 @@ Test(scan_slice, divides_one_timestamp_and_skips_idle_series)
     cr_assert_eq(reading.count, SERIES + SERIES / LATE_EVERY);
     for (uint32_t i = 0; i < reading.count; i++)
         CHECK(reading.numbers[i] == (i < SERIES ? i : (i - SERIES) * LATE_EVERY));
+    store_rig_fini(&rig);
+}
+
+/* The value of a row is its time. Hosts report at different rates, and some rows come late. */
+Test(scan_slice, the_last_rows_are_the_same_however_many_blocks_back_they_are)
+{
+    enum { HOSTS = 4, TIMES = 1500 };
+    static const char *const hosts[HOSTS] = {"0", "1", "2", "3"};
+    static const char *const patterns[] = {"0", "1", "2", "3", "0|1", "0|2", "0|1|2|3", "none"};
+    static const uint32_t masks[] = {1, 2, 4, 8, 3, 5, 15, 0};
+    static struct reading reading;
+    static bool has_row[HOSTS][TIMES];
+    uint64_t seed = seed_of_run("scan_slice last rows");
+    struct store_rig rig;
+
+    store_rig_init(&rig);
+    CHECK(store_rig_open(&rig) == ERR_OK);
+    for (uint32_t now = 0; now < TIMES; now++) {
+        uint32_t host = 0, time = now, which = (uint32_t)seed_below(&seed, 8), at = 0;
+        struct query *query = &reading.query;
+
+        while (host + 1 < HOSTS && seed_below(&seed, 8) == 0)
+            host++;
+        if (seed_below(&seed, 10) == 0)
+            time = (uint32_t)seed_below(&seed, now + 1);
+        has_row[host][time] = true;
+        store_rig_write(
+            &rig, &(struct entries_from){0},
+            &(struct entries_value){"t", hosts[host], time, "v", FIELD_INT, .bits = time}, 1);
+        if (now == TIMES / 8)
+            CHECK(store_rig_seal(&rig) == ERR_OK);
+        begin(&reading, (int64_t)seed_below(&seed, 2) * (int64_t)seed_below(&seed, now + 1), 20000);
+        query->to_ns = seed_below(&seed, 2) == 0 ? TIMES : query->from_ns + 1 + now / 2;
+        query->where[query->where_count++] =
+            (struct query_match){"host", patterns[which], QUERY_MATCHES};
+        query->slice.descending = true;
+        query->but = seed_below(&seed, 2) == 0;
+        query->limit = 1 + seed_below(&seed, 3);
+        cr_assert_not(read_slice(&rig, &reading));
+        for (uint32_t group = query->but ? HOSTS : 1; group-- > 0;) {
+            uint32_t mask = masks[which] & (query->but ? 1U << group : 15);
+            uint64_t left = query->limit;
+
+            for (int64_t ns = min_i64(query->to_ns - 1, now); ns >= query->from_ns && left > 0;
+                 ns--) {
+                for (host = 0; host < HOSTS && left > 0; host++) {
+                    if ((mask >> host & 1) != 0 && has_row[host][ns]) {
+                        CHECK(reading.numbers[at++] == ns);
+                        left--;
+                    }
+                }
+            }
+        }
+        cr_assert_eq(reading.count, at);
+    }
     store_rig_fini(&rig);
 }
 
