@@ -142,14 +142,16 @@ static void pause(struct sender *sender, uint64_t retry_at)
         sender->retry_at = retry_at;
 }
 
+/* Whether no later number depends on that of a refused item, and it cannot be stored any more. */
+static bool frees_number(const struct sender *sender, const struct sender_item *item)
+{
+    return item->sequence + 1 == sender->sequence && !item->doubted;
+}
+
 static void refuse(struct sender *sender, struct sender_item *item)
 {
-    bool newest = item->sequence + 1 == sender->sequence;
-
     item->given_up = true;
-    if (newest && !item->doubted)
-        /* No later number depends on this one, and it cannot be stored any more. The next item gets
-         * it. */
+    if (frees_number(sender, item))
         sender->sequence--;
     else if (!item->is_empty)
         return;
@@ -209,7 +211,8 @@ void sender_answered(struct sender *sender, struct sender_item *item, enum sende
             sm_move(&sender->state, OPEN);
     } else {
         sm_move(&item->state, REPEATED);
-        pause(sender, retry_at);
+        if (answer != SENDER_REFUSED || probed || retry_at != 0 || !frees_number(sender, item))
+            pause(sender, retry_at);
         sender->gap = probed && (answer == SENDER_GAP || answer == SENDER_ABSENT);
         if (probed && answer == SENDER_ABSENT)
             item->doubted = false;

@@ -27,7 +27,8 @@
  *            nothing is sent before everything is answered and the owner's time has come. Then the
  *            first item goes alone, and its answer tells without doubt what is missing.
  * REFUSED    for good: the owner sends an empty block with the item's number instead, since those
- *            after it count on it. The last number is simply given to the next item.
+ *            after it count on it. The last number is simply given to the next item, and that
+ *            needs no pause if `retry_at` is 0.
  * GIVEN UP   The rows of an item that was reported as failed could replace later ones. So it too
  *            becomes an empty block. write_deadline.h stops the copies that were sent before.
  * SERIES IDS A site that was made anew or rolled back may have given the same IDs to other series.

@@ -108,6 +108,19 @@ Test(sender, gives_the_number_of_the_newest_item_to_the_next_one_when_it_is_refu
     cr_assert_eq(expect_next(&sender, 0, 1), &items[1]);
 }
 
+Test(sender, does_not_pause_for_a_refused_item_whose_number_is_free)
+{
+    struct sender sender;
+    struct sender_item items[4];
+
+    add(&sender, items, 4);
+    (void)expect_next(&sender, 0, 1);
+    (void)expect_next(&sender, 0, 2);
+    sender_answered(&sender, &items[1], SENDER_REFUSED, 0);
+    cr_assert_eq(expect_next(&sender, 0, 2), &items[2]);
+    cr_assert_eq(expect_next(&sender, 0, 3), &items[3]);
+}
+
 Test(sender, keeps_the_number_of_a_refused_item_of_which_an_earlier_sending_may_be_stored)
 {
     struct sender sender;
@@ -432,7 +445,7 @@ static void answer(struct model *model)
     if (message.answer == SENDER_REFUSED && model->fates[payload] == WAITING)
         model->fates[payload] = TOLD_REFUSED;
     sender_answered(&model->sender, message.item, message.answer,
-                    model->now + seed_below(&model->random, 5));
+                    chance(model, 30) ? 0 : model->now + seed_below(&model->random, 5));
 }
 
 static void lose_connection(struct model *model)
