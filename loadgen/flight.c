@@ -5,6 +5,8 @@
 #include "storage/base/check.h"
 #include "storage/base/integers.h"
 
+enum { FETCH_AHEAD = 64 }; /* Messages. Their slots have left the cache when the results come. */
+
 bool flight_init(struct flight *flight, uint32_t most, uint64_t first)
 {
     uint32_t size = 1;
@@ -57,6 +59,7 @@ uint32_t flight_take(struct flight *flight, uint64_t number, uint32_t count_max,
     if (found == NULL || count_max == 0)
         return 0;
     first = *found;
+    __builtin_prefetch(&slots[(number + FETCH_AHEAD) & mask], 1);
     count_max = (uint32_t)min_u64(count_max, flight->next - number);
     for (; count < count_max; count++) {
         struct flight_message *slot = &slots[(number + count) & mask];

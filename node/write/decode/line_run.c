@@ -87,17 +87,24 @@ static void follow_cache(struct line_run *run)
                                                run->count - run->at, run->series + run->at);
 }
 
-void line_run_begin(struct line_run *run, struct ingest_request *request, const struct slice *lines,
-                    uint32_t count)
+/* Begin a run whose heads are set. */
+static void find_series(struct line_run *run, struct ingest_request *request,
+                        const struct slice *lines, uint32_t count)
 {
-    CHECK(count <= LINE_RUN_MAX);
     run->request = request;
     run->lines = lines;
     run->count = count;
     run->at = 0;
+    run->cache_version = ingest_series_run(request, run->heads, count, run->series);
+}
+
+void line_run_begin(struct line_run *run, struct ingest_request *request, const struct slice *lines,
+                    uint32_t count)
+{
+    CHECK(count <= LINE_RUN_MAX);
     for (uint32_t i = 0; i < count; i++)
         run->heads[i] = lines[i].size > 0 ? find_head(lines[i]) : lines[i];
-    run->cache_version = ingest_series_run(request, run->heads, count, run->series);
+    find_series(run, request, lines, count);
 }
 
 enum err line_run_parse(struct line_run *run, struct line_parser *parser,
@@ -284,14 +291,26 @@ void line_run_put(struct line_run *run, const struct line_parser *parser, bool s
 
 /* ---- Binary rows --------------------------------------------------------------------------- */
 
+/* Whether the first `size` of these bytes are printable ASCII, without spaces and backslashes. */
+INLINE bool is_plain_text(struct slice bytes, size_t size)
+{
+    return (size_t)(find_stop(bytes, bytes.data, '\\', '\\') - bytes.data) >= size;
+}
+
+/* A short prefix or suffix is copied with the bytes that follow it, which takes no call. */
 void line_run_begin_binary(struct line_run_binary *binary, struct ingest_request *request,
                            const struct binary_rows *rows, uint32_t first, uint32_t count)
 {
     char *out = binary->text, *end = out + sizeof binary->text;
-    struct slice prefix = rows->prefix;
+    const char *payload_end = (const char *)rows->rows[rows->count - 1].values;
+    struct slice prefix = rows->prefix, *heads = binary->run.heads;
+    bool is_short = prefix.size <= 4 * VECTOR && is_plain_text(prefix, prefix.size);
+    char padded[4 * VECTOR] = {0};
     uint32_t taken = 0;
 
     CHECK(count > 0 && count <= rows->count - first);
+    if (is_short)
+        (void)mempcpy(padded, prefix.data, prefix.size);
     for (count = min_u32(count, LINE_RUN_MAX); taken < count; taken++) {
         struct slice suffix = rows->rows[first + taken].suffix;
         size_t size = prefix.size + suffix.size + 1;
@@ -299,14 +318,24 @@ void line_run_begin_binary(struct line_run_binary *binary, struct ingest_request
         if (size > (size_t)(end - out))
             break;
         binary->lines[taken] = (struct slice){out, size};
-        out = mempcpy(mempcpy(out, prefix.data, prefix.size), suffix.data, suffix.size);
-        *out++ = ' ';
+        if (is_short && payload_end - suffix.data >= VECTOR && end - out >= 5 * VECTOR &&
+            is_plain_text((struct slice){suffix.data, VECTOR}, suffix.size)) {
+            memcpy(out, padded, sizeof padded);
+            memcpy(out + prefix.size, suffix.data, VECTOR);
+            out[size - 1] = ' ';
+            heads[taken] = (struct slice){out, size - 1};
+        } else {
+            *(char *)mempcpy(mempcpy(out, prefix.data, prefix.size), suffix.data, suffix.size) =
+                ' ';
+            heads[taken] = find_head(binary->lines[taken]);
+        }
+        out += size;
     }
     if (taken == 0) /* The head is too long for a run. */
-        binary->lines[taken++] = (struct slice){"", 0};
+        heads[0] = binary->lines[taken++] = (struct slice){"", 0};
     binary->rows = rows;
     binary->first = first;
-    line_run_begin(&binary->run, request, binary->lines, taken);
+    find_series(&binary->run, request, binary->lines, taken);
 }
 
 /* Set the names of the next rows. Returns the most that their lines have after the head, in bytes.

@@ -92,8 +92,8 @@ static inline uint32_t ingest_run_handle(const struct block_sender *sender,
 }
 
 /* Append the row if it continues the run in its shard's block. */
-static inline bool ingest_run_continues(struct ingest_run *run, struct cached_series *series,
-                                        int64_t time_ns)
+static inline __attribute__((always_inline)) bool
+ingest_run_continues(struct ingest_run *run, struct cached_series *series, int64_t time_ns)
 {
     struct block_sender *sender = &run->senders[series->shard];
     uint32_t handle = ingest_run_handle(sender, series);
@@ -115,8 +115,9 @@ MUST_CHECK bool ingest_run_put_first(struct ingest_run *run, struct cached_serie
 
 /** Add the row whose fields were just set. Its series has an ID, and `number` is as for
  * ingest_put(). False: the row is not stored, and the run has ended. */
-static inline bool ingest_run_put(struct ingest_run *run, struct cached_series *series,
-                                  int64_t time_ns, uint32_t number)
+static inline __attribute__((always_inline)) bool ingest_run_put(struct ingest_run *run,
+                                                                 struct cached_series *series,
+                                                                 int64_t time_ns, uint32_t number)
 {
     if (time_ns < run->oldest_ns || time_ns > run->newest_ns ||
         (run->cutoffs_ns != NULL && time_ns < run->cutoffs_ns[series->shard]))

@@ -433,6 +433,38 @@ static void find_run_by_hash(struct series_cache *cache, struct slice database,
     cache->next_at = next_at;
 }
 
+/* Find heads for as long as they are those of the next entries of a chunk. Returns how many. */
+static uint32_t find_run_in_turn(struct series_cache *cache, struct slice database,
+                                 const struct slice *heads, uint32_t count,
+                                 struct cached_series **ret_series)
+{
+    const struct cached_table *table = NULL; /* It is known to be of this database. */
+    uint32_t first = cache->next_at, index = first % CACHE_CHUNK, found = 0;
+    const struct cached_chunk *chunk = &cache->chunks[first / CACHE_CHUNK];
+    struct cached_series *entries;
+
+    if (index >= chunk->count || !slice_equal_short(head_of(&chunk->entries[index]), heads[0]))
+        return 0;
+    entries = chunk->entries + index;
+    count = min_u32(count, chunk->count - index);
+    for (uint32_t i = 0; i < count; i++)
+        __builtin_prefetch(entries[i].head);
+    for (; found < count && slice_equal_short(head_of(&entries[found]), heads[found]); found++) {
+        struct cached_series *entry = &entries[found];
+
+        if (index + count + found < chunk->count) /* For the next run. */
+            __builtin_prefetch(entry + count, 1);
+        ret_series[found] = entry->table == table && entry->tag % CACHE_PLACES == first + found
+                                ? entry
+                                : series_at(cache, first + found, database);
+        if (ret_series[found] == NULL || heads[found].size == 0)
+            break;
+        table = entry->table;
+    }
+    cache->next_at += found;
+    return found;
+}
+
 void series_cache_find_run(struct series_cache *cache, struct slice database,
                            const struct slice *heads, uint32_t count,
                            struct cached_series **ret_series)
@@ -440,8 +472,13 @@ void series_cache_find_run(struct series_cache *cache, struct slice database,
     uint32_t at = 0;
 
     CHECK(count <= CACHE_RUN_MAX);
-    for (; at < count && cache->in_turn; at++)
-        ret_series[at] = heads[at].size > 0 ? series_cache_find(cache, database, heads[at]) : NULL;
+    while (at < count && cache->in_turn) {
+        at += find_run_in_turn(cache, database, heads + at, count - at, ret_series + at);
+        if (at == count)
+            return;
+        ret_series[at] = heads[at].size > 0 ? find_by_hash(cache, database, heads[at]) : NULL;
+        at++;
+    }
     if (at < count)
         find_run_by_hash(cache, database, heads + at, count - at, ret_series + at);
 }
