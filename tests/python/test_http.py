@@ -238,6 +238,15 @@ def test_a_frame_is_sent_as_blocks_until_a_node_of_0_14_rejects_them(db, far, pr
     assert list(db.query("SELECT k, s, v FROM t")) == [(at, str(at % 200 % 3), "x", at % 200 / 2) for at in range(600)]
 
 
+def test_blocks_that_exceed_the_limit_for_a_body_are_sent_as_shorter_batches_of_lines(far, proxy):
+    n, name = np.arange(8000), "v" * 100
+    far.write("t", {name: 0}, time=0)
+    proxy.faults, proxy.requests = [lambda *_: (413, NODE, b'{"error":"too large"}')], []
+    assert far.write_columns("t", n, {name: n}) == len(n) and far.counts == (8001, 8001, 0)
+    assert [body.startswith(b"t v") for body in proxy.requests] == [False, True, True]
+    assert sum(body.count(b"\n") for body in proxy.requests[1:]) == len(n)
+
+
 def test_a_node_before_0_14_is_skipped_or_refused(site, far, proxy):
     def outdated(status, headers, body):
         return status, headers | {"X-Influxdb-Version": "1.8-millrace0.9.0"}, body

@@ -71,6 +71,12 @@ class Block(NamedTuple):
         return (values >= max(64, len(self.times) * len(self.fields) // 4) and len(self.times) > 1
                 and len(self.fields) <= lines.FIELDS_MAX)
 
+    def size(self) -> int:
+        """About that of its encoding."""
+        texts = [self.heads, *(field.data for field in self.fields if field.kind == lines.STRING)]
+        return (len(self.times) * (10 + 9 * len(self.fields)) + sum(len(field.name.encode()) for field in self.fields)
+                + sum(4 * len(own) + sum(map(len, own)) for own in texts))
+
     def encode(self) -> bytes:
         names, rows = bytearray(), len(self.times)
         columns = [bytes([result.TIME, 0]), self.times, bytes([result.STRING, 0]), *_strings(self.series, self.heads)]

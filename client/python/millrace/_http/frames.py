@@ -29,6 +29,7 @@ from .sender import BATCH_BYTES
 from .writer import Writer
 
 _SLICE_VALUES = 1 << 15
+_EXPANSION_MAX = 4  # A node counts names and heads for each row, and so up to this many times BATCH_BYTES.
 _FIELDS_MAX = 8192  # Rows are divided if they have more values than a line.
 _REMEMBERED_VALUES, _REMEMBERED_ROWS = 1 << 21, 1 << 18  # Of a stream.
 _TEXTS_SAMPLED, _HINTS_MAX = 16, 3
@@ -352,7 +353,7 @@ class _Import:
                       array.array("q", [time or 0 for time in times]), fields)
         rows = blocks.rows_with_values(fields, end - start).count(1)
         if block.is_worth_encoding():
-            self._writer.sender.add_block(block, rows, (end - start) * row_size)
+            self._writer.sender.add_block(block, rows, max(block.size(), (end - start) * row_size // _EXPANSION_MAX))
         elif rows:
             self._writer.sender.add(block.lines())
         self.taken += rows

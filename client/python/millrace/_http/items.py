@@ -55,7 +55,10 @@ class _Reader:
         return memoryview(self._data)[self._at - size:self._at]
 
     def byte(self) -> int:
-        return self.take(1)[0]
+        if self._at == len(self._data):
+            self._fill(1)
+        self._at += 1
+        return self._data[self._at - 1]
 
     def numbers(self, letter: str, count: int = 1) -> tuple[Any, ...]:
         return struct.unpack(f"<{count}{letter}", self.take(count * struct.calcsize(f"<{letter}")))

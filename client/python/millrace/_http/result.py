@@ -179,7 +179,8 @@ class _Column:
             present = both(present, bytes(_look_up("B", list(map(bool, cells.entries)), cells.data)))
         self.present += present
         if self.kind == TAG:
-            self.data += _look_up("i", list(map(self._index, cells.entries)), cells.data)
+            table: list[Any] = list(map(self.indexes.get, cells.entries))
+            self.data += _look_up("i", list(map(self._index, cells.entries)) if None in table else table, cells.data)
         elif self.kind == STRING:
             self.texts += map(cells.entries.__getitem__, cells.data)
         else:
@@ -209,7 +210,7 @@ class _Column:
             self._add_values(cells.values)
         elif any(value is not None for value in cells.values):
             raise self.misfit()
-        return sum(map(len, self.texts[row:]))
+        return sum(map(len, self.texts[row:])) if self.texts else 0
 
     def repeat(self, row: int, text: bytes, count: int) -> int:
         """As add(), for the table or a tag of a series."""

@@ -51,6 +51,10 @@ class _Batch:
     outcome: Outcome | None = None
 
 
+class _NeedsLines(Exception):
+    """The node is of 0.14.0, which knows no blocks, or its limits.body_bytes is too low for them."""
+
+
 def _rejection(reason: str, text: str) -> Error:
     return make("limit" if reason == "capacity" else reason, text)
 
@@ -62,7 +66,7 @@ class Sender:
         self._changed = threading.Condition()
         self._thread: threading.Thread | None = None
         self._outage = float("-inf")  # When a batch has last run out of time. Only the thread uses it.
-        self._sends_blocks = True  # No node has refused them, as those of 0.14.0 do. Only the thread uses it.
+        self._sends_blocks = True  # No node has refused them. Only the thread uses it.
 
         # The condition guards the following members.
         self._queue: collections.deque[_Batch] = collections.deque()  # The first one may be in flight.
@@ -110,7 +114,7 @@ class Sender:
                 self._admit(EXTENDED, 1, len(line)).lines.append(line)
 
     def add_block(self, block: Block, rows: int, size: int) -> None:
-        """Queue a block, of which so many rows have a value. `size` is at least what a node counts for it."""
+        """Queue a block, of which so many rows have a value. `size` is the share of BATCH_BYTES that it takes."""
         self._start()
         with self._changed:
             self._admit(_BLOCKS, rows, size).blocks.append(block)
@@ -187,10 +191,28 @@ class Sender:
                     self._open = None
         return None
 
+    def _replace_with_lines(self, first: _Batch) -> None:
+        batches: list[_Batch] = []
+        for line in (line for block in first.blocks for line in block.lines()):
+            if not batches or batches[-1].size + len(line) > BATCH_BYTES:
+                batches.append(_Batch(EXTENDED, False, since=first.since))
+            batches[-1].lines.append(line)
+            batches[-1].rows += 1
+            batches[-1].size += len(line)
+        with self._changed:
+            self._size += sum(batch.size for batch in batches) - self._queue.popleft().size
+            self._queue.extendleft(reversed(batches))
+
     def _run(self) -> None:
         while batch := self._next():
             try:
+                if batch.blocks and not self._sends_blocks:
+                    self._replace_with_lines(batch)
+                    continue
                 outcome = self._send(batch)
+            except _NeedsLines:
+                self._sends_blocks = False
+                continue
             except Exception as error:  # Whatever it is, the caller must not wait for these rows forever.
                 outcome = Outcome(0, batch.rows, error if isinstance(error, Error) else make("i/o", repr(error)))
             with self._changed:
@@ -210,23 +232,19 @@ class Sender:
         return True
 
     def _post(self, batch: _Batch) -> Outcome:
-        settings, path, pieces = self.nodes.settings, batch.path, batch.lines
-        if batch.blocks and self._sends_blocks:
-            pieces = [block.encode() for block in batch.blocks]
-        elif batch.blocks:
-            path, pieces = EXTENDED, [line for block in batch.blocks for line in block.lines()]
-        response = self.nodes.post(f"{path}&db={urllib.parse.quote(settings.database, safe='')}", b"".join(pieces),
-                                   {"Content-Type": "application/octet-stream" if path == _BLOCKS else "text/plain"},
+        settings = self.nodes.settings
+        response = self.nodes.post(f"{batch.path}&db={urllib.parse.quote(settings.database, safe='')}",
+                                   b"".join(batch.lines or map(Block.encode, batch.blocks)),
+                                   {"Content-Type": "application/octet-stream" if batch.blocks else "text/plain"},
                                    settings.timeout_s / min(len(settings.nodes), 3))
         if response.status == 204:
             response.read()
             return Outcome(batch.rows, 0)
         said = response.json()
+        if batch.blocks and (response.status == 413 or str(said.get("error")).startswith("invalid encoding")):
+            raise _NeedsLines
         if response.status not in (400, 422):
             raise response.error(said)
-        if path == _BLOCKS and said["error"].startswith("invalid encoding"):
-            self._sends_blocks = False
-            return self._post(batch)
         listed = sorted(said.get("data") or said.get("lines") or [], key=lambda line: line["line_number"])
         if not listed or said["accepted"] + said["rejected"] < batch.rows:
             raise _rejection(response.reason, said["error"]) if response.reason else response.error(said)
