@@ -121,7 +121,7 @@ def test_sparse_table_is_exported_merged_and_counted(db, lake):
                                  for (at, site), fields in rows.items()))
 
     expected, names = {}, [f"v{at:03}" for at in range(150)]
-    write({(T + at * 10**11, "ab"[at % 2]): {names[at * 7 % 150]: at, names[at % 11]: -at} for at in range(1000)})
+    write({(T + at * 10**11, "ab"[at % 2]): {names[at * 7 % 150]: at, names[at % 41]: -at} for at in range(1000)})
     lake.export()
     write({(T + at * 10**11, "ab"[at % 2]): {names[at % 150]: 0.5} for at in range(0, 1100, 50)})
     lake.export()

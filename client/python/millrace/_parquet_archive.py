@@ -6,6 +6,7 @@ time. Only match() removes values. Each change keeps these rules by itself, so w
 """
 import collections
 import contextlib
+import functools
 import os
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from typing import Any
@@ -59,6 +60,7 @@ class Archive:
         self.state = State.decode(self._saved)
         self.written = self.values = 0
         self.removed = 0  # Files that no other has replaced.
+        self._last_schema: tuple[bytes, int, Schema] | None = None
 
     def save_state(self) -> None:
         if (data := self.state.encode()) != self._saved:
@@ -68,7 +70,11 @@ class Archive:
     # ---- Reading ------------------------------------------------------------------------------------------------
 
     def _schema(self, table: bytes) -> Schema:
-        return Schema(self.state.tables[table].columns)
+        """A table only ever gains columns, so their number tells whether its schema has changed."""
+        columns = self.state.tables[table].columns
+        if self._last_schema is None or self._last_schema[:2] != (table, len(columns)):
+            self._last_schema = table, len(columns), Schema(columns)
+        return self._last_schema[2]
 
     def _scan(self, table: bytes, on_part: Callable[[Part], None], span: Span | None = None, tag: bytes = b"",
               value: bytes = b"") -> None:
@@ -94,7 +100,7 @@ class Archive:
         where = () if b"\0" in value else (tag, value)
 
         def add(part: Part) -> None:
-            if part.columns.keys() - self.state.tables[table].columns.keys():
+            if not part.columns.keys() <= self.state.tables[table].columns.keys():
                 self.state.learn(table, part.columns)
                 self.save_state()
                 raise _NewColumns
@@ -195,14 +201,12 @@ class Archive:
         if len(files) >= _FILES_MAX:
             self.compact(partition)
             files = self._list(partition)
-        near = [path for path, _ in files if (own := partition.span_of(path)) and any(map(own.overlaps, spans))]
         while True:
+            near = {path: own for path, _ in files
+                    if (own := partition.span_of(path)) and any(map(own.overlaps, spans))}
             with contextlib.suppress(_NewColumns):
-                if near:
-                    self._merge_into(partition, spans, near)
-                else:
-                    self._publish(partition, *self._stage(partition, lambda s: self._read_site(partition, spans, s)))
-                return
+                return self._merge_into(partition, spans, near)
+            files = self._list(partition)
 
     def _read_slices(self, partition: Partition, spans: list[Span]) -> Iterator[tuple[list[Span], Any]]:
         """Yield the site's rows in batches of limited size, with their times. No two batches share a time."""
@@ -228,18 +232,27 @@ class Archive:
         for half in _halve(spans):
             yield from self._read_slices(partition, half)
 
-    def _merge_into(self, partition: Partition, spans: list[Span], paths: list[str]) -> None:
-        table = partition.table
-        with contextlib.closing(Merge(self._schema(table), paths, lambda path: self._read_file(table, path))) as merge:
-            for times, site in self._read_slices(partition, spans):
-                merge.add(site, is_all=times == spans)
+    def _merge_into(self, partition: Partition, spans: list[Span], near: dict[str, Span]) -> None:
+        """Rows before and after the times of these files are new, and need no comparison."""
+        def fill(sink: _Sink) -> None:
+            for batch in merge.new_rows():
+                sink(batch)
+            self._read_site(partition, outside, sink)
+
+        table, covered = partition.table, [functools.reduce(Span.cover, near.values())] if near else []
+        outside = [part for span in spans for part in span.without(covered)]
+        inside = [part for span in spans for part in span.without(outside)]
+        merge = Merge(self._schema(table), list(near), lambda path: self._read_file(table, path))
+        with contextlib.closing(merge):
+            for times, site in self._read_slices(partition, inside):
+                merge.add(site, is_all=times == inside)
             if merge.changed:
                 self._check_history()
             # Joining these files would make each pass upload the day again, if a rollup overwrites its latest rows.
             for path in merge.changed:
                 self._write(partition, merge.patched(path), [path])
-            if merge.has_new_rows:
-                self._write(partition, merge.new_rows())
+            if merge.has_new_rows or outside:
+                self._publish(partition, *self._stage(partition, fill))
 
     def compact(self, partition: Partition) -> None:
         if paths := sorted(path for path, _ in choose_for_compaction(self._list(partition))):

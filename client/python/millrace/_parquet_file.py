@@ -23,7 +23,10 @@ Counts = collections.Counter[int]  # Values by the hour of the day.
 
 _FOOTER_KEY = b"millrace"
 _ROW_GROUP_BYTES = 32 << 20
+_ARRAY_BYTES = 128  # About what pyarrow needs for a column of a batch, besides its buffers.
 _BATCH_CELLS = 1 << 20
+_WIDE_BATCH_CELLS = 1 << 22  # With few rows in a batch, pyarrow's work for each column exceeds that for the cells.
+_WIDE_FIELDS = 1024  # A table with more is nearly always sparse.
 _MARKER_BITS = 0x7ff0000000000002  # The NaN that is a staleness marker.
 # Spark has neither unsigned integers nor nanoseconds.
 _TYPES = {FLOAT: pa.float64(), INTEGER: pa.int64(), UNSIGNED: pa.decimal128(20, 0), BOOLEAN: pa.bool_(),
@@ -117,6 +120,7 @@ class Schema:
         self.arrow = pa.schema(_TIMES + [pa.field(names[column], _TYPES[column.type]) for column in self._columns])
         self.tags = [names[column] for column in self._columns if column.kind == TAG]
         self.fields = [names[column] for column in self._columns if column.kind != TAG]
+        self.is_wide = len(self.fields) > _WIDE_FIELDS
 
     def _batch(self, times: list[Any], arrays: list[Any]) -> Any:
         """None stands for a column of nulls. Those of one type share their memory."""
@@ -134,10 +138,8 @@ class Schema:
                            [part.array(column) if column in part.columns else None for column in self._columns])
 
     def widen(self, batch: Any) -> Any:
-        """Add the columns that a batch of an older file lacks."""
-        if batch.schema.equals(self.arrow):
-            return batch
-        arrays = dict(zip(batch.schema.names, batch.columns))
+        """Add the columns that a batch of an older file lacks, and let the empty ones share their memory."""
+        arrays = {name: own for name, own in zip(batch.schema.names, batch.columns) if own.null_count < len(batch)}
         return self._batch([arrays[field.name] for field in _TIMES], list(map(arrays.get, self.tags + self.fields)))
 
 
@@ -168,7 +170,7 @@ class Reader:
         if unknown := set(self._file.schema_arrow) - set(schema.arrow):
             raise ExportError(f'{self._name} has the column "{unknown.pop().name}", which _millrace/state.json lacks: '
                               "restore the latest version of that file, or use a new target")
-        size = max(1, _BATCH_CELLS // len(schema.arrow))
+        size = max(1, (_WIDE_BATCH_CELLS if schema.is_wide else _BATCH_CELLS) // len(schema.arrow))
         for group in range(self._file.num_row_groups):
             missing = self._file.metadata.row_group(group).num_rows
             with self._checked():
@@ -183,7 +185,8 @@ class Writer:
     """Writes rows of one partition to a stream. It holds one row group in memory, and can sort each by series."""
 
     def __init__(self, stream: Any, partition: Partition, schema: Schema, sorts: bool) -> None:
-        self._partition, self._schema, self._sorts = partition, schema, sorts
+        self._partition, self._schema = partition, schema
+        self._sorts = sorts and not schema.is_wide  # Sorting fills in every null, so row groups would be tiny.
         self._writer = pq.ParquetWriter(
             stream, schema.arrow, compression="zstd", use_dictionary=schema.tags + schema.fields, store_schema=False,
             column_encoding={field.name: "DELTA_BINARY_PACKED" for field in _TIMES}, write_page_checksum=True)
@@ -202,8 +205,9 @@ class Writer:
             self.span = Span(*ends).cover(self.span or Span(*ends))
             self.counts[hour % 24] += values
         self._batches.append(batch)
-        # Columns of nulls share their memory, until they are sorted.
+        # Empty and sparse columns share their memory, until they are sorted.
         self._bytes += max(batch.get_total_buffer_size(), self._sorts * 8 * batch.num_columns * len(batch))
+        self._bytes += _ARRAY_BYTES * batch.num_columns
         if self._bytes >= _ROW_GROUP_BYTES:
             self._flush()
 

@@ -6,6 +6,7 @@ that differs only in case.
 """
 import dataclasses
 import datetime
+import functools
 import hashlib
 import json
 import os
@@ -13,7 +14,7 @@ import re
 import secrets
 import time
 import unicodedata
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterable, Iterator
 from typing import NamedTuple
 
 HOUR_NS = 3600 * 10**9
@@ -51,6 +52,15 @@ class Span(NamedTuple):
 
     def cover(self, other: "Span") -> "Span":
         return Span(min(self.first, other.first), max(self.last, other.last))
+
+    def without(self, holes: Iterable["Span"]) -> Iterator["Span"]:
+        first = self.first
+        for hole in sorted(filter(self.overlaps, holes)):
+            if first < hole.first:
+                yield Span(first, hole.first - 1)
+            first = max(first, hole.last + 1)
+        if first <= self.last:
+            yield Span(first, self.last)
 
 
 class Partition(NamedTuple):
@@ -146,8 +156,9 @@ def digest(data: bytes) -> str:
     return hashlib.sha256(data).hexdigest()[:16]
 
 
+@functools.cache  # All names of a table are folded whenever it gains a column.
 def _fold(name: str) -> str:
-    return name.lower() if name.isascii() else unicodedata.normalize("NFD", name.upper().casefold())
+    return unicodedata.normalize("NFD", name.upper().casefold())
 
 
 def _unused(name: str, folded: set[str], suffix: Callable[[int], str]) -> str:

@@ -66,8 +66,10 @@ def _compare(schema: Schema, site: Any, files: dict[str, Iterable[tuple[Any, Any
     for number, batches in enumerate(files.values()):
         for positions, batch in batches:
             near = pc.is_in(batch["time_ns"], times)  # This is much cheaper than keys.
+            if not near.true_count:
+                continue
             positions, batch = positions.filter(near), batch.filter(near)
-            if len(batch) and (mask := pc.is_in(_keys(schema, batch), keys)).true_count:
+            if (mask := pc.is_in(_keys(schema, batch), keys)).true_count:
                 found.append(batch.filter(mask))
                 origins.append(pa.record_batch([pa.repeat(number, mask.true_count), positions.filter(mask)],
                                                names=["file", "position"]))

@@ -6,22 +6,11 @@ the site, and was not written since the last pass, proves that no pruning has pa
 next pass, nothing would tell that row from one that was never pruned.
 """
 import collections
-from collections.abc import Iterable, Iterator
 
 from . import _native
 from ._parquet_archive import Archive
 from ._parquet_file import Part, RawColumn
 from ._parquet_layout import TIME_MAX, Span
-
-
-def _gaps(span: Span, holes: Iterable[Span]) -> Iterator[Span]:
-    first = span.first
-    for hole in sorted(filter(span.overlaps, holes)):
-        if first < hole.first:
-            yield Span(first, hole.first - 1)
-        first = max(first, hole.last + 1)
-    if first <= span.last:
-        yield Span(first, span.last)
 
 
 class Pruning:
@@ -45,7 +34,7 @@ class Pruning:
             self.written[table].add(span)
 
     def _oldest_unwritten(self, table: bytes, span: Span) -> int | None:
-        times = (self._archive.oldest_in_site(table, gap) for gap in _gaps(span, self.written[table]))
+        times = (self._archive.oldest_in_site(table, gap) for gap in span.without(self.written[table]))
         return next((time for time in times if time is not None), None)
 
     def advance(self, table: bytes) -> None:

@@ -17,6 +17,9 @@
 
 #define FEED "millrace.feed"
 
+/* A column is sparse if it has at most one value in SPARSE_ROWS rows. */
+enum { SPARSE_ROWS = 8, SHARED_MAX = 64 };
+
 /* ---- Parts --------------------------------------------------------------------------------- */
 
 /* `ret_data` gets the bytes, which the caller fills. */
@@ -49,15 +52,56 @@ static PyObject *copy_strings(const struct column *column, size_t rows, PyObject
     return offsets;
 }
 
-static PyObject *copy_column(const struct column *column, size_t rows)
+/* Arrow takes 8 bytes for a null too, but does not read them. So the sparse columns of a part share
+ * buffers, each with others that have no value in any of its rows. */
+struct shared_buffers {
+    PyObject *buffers[SHARED_MAX]; /* Owned, or NULL. */
+    uint64_t *used; /* Owned: for each row, a bit for each buffer that has a value there. */
+};
+
+static size_t next_value(const struct column *column, size_t row, size_t rows)
+{
+    const uint8_t *found = memchr(column->present + row, 1, rows - row);
+
+    return found != NULL ? (size_t)(found - column->present) : rows;
+}
+
+static PyObject *copy_numbers(const struct column *column, size_t rows,
+                              struct shared_buffers *shared)
+{
+    size_t size = rows * sizeof *column->values, count = 0, at;
+    uint64_t used = 0;
+    char *values;
+
+    for (size_t row = next_value(column, 0, rows); row < rows && used != UINT64_MAX;
+         row = next_value(column, row + 1, rows))
+        used |= ++count > rows / SPARSE_ROWS ? UINT64_MAX : shared->used[row];
+    if (count == 0 || used == UINT64_MAX)
+        return PyBytes_FromStringAndSize((const char *)column->values, (Py_ssize_t)size);
+    at = (size_t)__builtin_ctzll(~used);
+    if (shared->buffers[at] == NULL) {
+        if ((shared->buffers[at] = new_bytes(size, &values)) == NULL)
+            return NULL;
+        memset(values, 0, size);
+    }
+    values = PyBytes_AsString(shared->buffers[at]);
+    for (size_t row = next_value(column, 0, rows); row < rows;
+         row = next_value(column, row + 1, rows)) {
+        memcpy(values + row * sizeof *column->values, &column->values[row], sizeof *column->values);
+        shared->used[row] |= UINT64_C(1) << at;
+    }
+    return Py_NewRef(shared->buffers[at]);
+}
+
+static PyObject *copy_column(const struct column *column, size_t rows,
+                             struct shared_buffers *shared)
 {
     PyObject *values, *text;
 
     if (column->type == FIELD_STRING) {
         values = copy_strings(column, rows, &text);
     } else {
-        values = PyBytes_FromStringAndSize((const char *)column->values,
-                                           (Py_ssize_t)(rows * sizeof *column->values));
+        values = copy_numbers(column, rows, shared);
         text = PyBytes_FromString("");
     }
     return Py_BuildValue("yiiy#NN", column->name, (int)column->kind, (int)column->type,
@@ -72,25 +116,38 @@ static void append(PyObject **list, PyObject *item)
     Py_XDECREF(item);
 }
 
-/* The library calls this without the GIL. It does not sort the rows of a part, so they are in the
- * order of its columns. */
+/* The library does not sort the rows of a part, so they are in the order of its columns. */
+static PyObject *copy_columns(const struct millrace_result *part, bool has_fields)
+{
+    size_t rows = millrace_result_rows(part);
+    struct shared_buffers shared = {.used = calloc(rows + 1, sizeof *shared.used)};
+    PyObject *columns = shared.used != NULL ? PyList_New(0) : PyErr_NoMemory();
+
+    for (size_t i = 0; columns != NULL && rows > 0 && i < millrace_result_columns(part); i++) {
+        const struct column *column = &part->columns.columns[part->order[i]];
+        bool has_data = has_fields || column->kind != COLUMN_FIELD;
+
+        if (next_value(column, 0, rows) < rows)
+            append(&columns, copy_column(column, has_data ? rows : 0, &shared));
+    }
+    for (size_t i = 0; i < SHARED_MAX; i++)
+        Py_XDECREF(shared.buffers[i]);
+    free(shared.used);
+    return columns;
+}
+
+/* The library calls this without the GIL. */
 static int deliver(void *function, const char *table, const struct millrace_result *part,
                    bool has_fields)
 {
     PyGILState_STATE state = PyGILState_Ensure();
-    PyObject *columns = PyErr_Occurred() == NULL ? PyList_New(0) : NULL, *returned = NULL;
-    size_t rows = millrace_result_rows(part);
+    PyObject *columns = PyErr_Occurred() == NULL ? copy_columns(part, has_fields) : NULL;
+    PyObject *returned = NULL;
     bool failed;
 
-    for (size_t i = 0; columns != NULL && rows > 0 && i < millrace_result_columns(part); i++) {
-        const struct column *column = &part->columns.columns[part->order[i]];
-
-        if (memchr(column->present, 1, rows) != NULL)
-            append(&columns,
-                   copy_column(column, has_fields || column->kind != COLUMN_FIELD ? rows : 0));
-    }
     if (columns != NULL)
-        returned = PyObject_CallFunction(function, "ynO", table, (Py_ssize_t)rows, columns);
+        returned = PyObject_CallFunction(function, "ynO", table,
+                                         (Py_ssize_t)millrace_result_rows(part), columns);
     failed = returned == NULL;
     Py_XDECREF(returned);
     Py_XDECREF(columns);
