@@ -23,7 +23,7 @@
  * the label its value.
  *
  * Memory   The query uses the job's account. The states are limited by `state_bytes_max`.
- * Thread   The job's.
+ * Thread   The job's. The steps of an alarm with a few series and rows are brief (job.h).
  */
 #ifndef NODE_RULES_EVALUATE_RULE_JOB_H
 #define NODE_RULES_EVALUATE_RULE_JOB_H
