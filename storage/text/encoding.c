@@ -39,6 +39,30 @@ const char *encoding_name(enum encoding encoding)
 
 /* ---- UTF-8 --------------------------------------------------------------------------------- */
 
+#define EACH_BYTE(bits) (UINT64_C(0x0101010101010101) * (bits))
+
+/* The top bit of each byte that has none of these bits, which are below the top one. */
+static uint64_t bytes_without(uint64_t word, uint8_t bits)
+{
+    return ~((word & EACH_BYTE(bits)) + EACH_BYTE(0x7f)) & EACH_BYTE(0x80);
+}
+
+/* How many of eight bytes are whole and valid characters of up to three bytes: 6 to 8, or 0 if any
+ * of them is something else. Each mask has the top bits of the bytes that it describes. */
+static size_t valid_in_word(uint64_t word)
+{
+    uint64_t high = word & EACH_BYTE(0x80), bit5 = word << 2;
+    uint64_t leads = high & word << 1, long_leads = leads & bit5;
+    uint64_t wrong = (high ^ leads) ^ (leads << 8 | long_leads << 16);
+
+    wrong |= long_leads & word << 3;                                /* 0xf0 and above. */
+    wrong |= leads & ~bit5 & bytes_without(word, 0x1e);             /* Overlong: 0xc0, 0xc1. */
+    wrong |= (long_leads & bytes_without(word, 0x0f)) << 8 & ~bit5; /* Overlong: 0xe0. */
+    wrong |=
+        (long_leads & bytes_without(word ^ EACH_BYTE(0x0d), 0x0f)) << 8 & bit5; /* Surrogate. */
+    return wrong != 0 ? 0 : 8 - (size_t)(leads >> 63) - 2 * (size_t)(long_leads >> 55 & 1);
+}
+
 size_t encoding_valid(struct slice text)
 {
     size_t at = 0;
@@ -49,12 +73,15 @@ size_t encoding_valid(struct slice text)
 
         if (text.size - at >= sizeof word) {
             memcpy(&word, text.data + at, sizeof word);
-            word &= UINT64_C(0x8080808080808080);
-            if (word == 0) {
+            if ((word & EACH_BYTE(0x80)) == 0) {
                 at += sizeof word;
                 continue;
             }
-            at += (size_t)__builtin_ctzll(word) / 8;
+            size = valid_in_word(word);
+            at += size;
+            if (size > 0)
+                continue;
+            at += (size_t)__builtin_ctzll(word & EACH_BYTE(0x80)) / 8;
         }
         size = utf8_size((const uint8_t *)text.data + at, text.size - at);
         if (size == 0)

@@ -4,6 +4,7 @@
 #include <criterion/criterion.h>
 #include <jansson.h>
 
+#include "storage/base/utf8.h"
 #include "storage/text/encoding.h"
 #include "tests/support/seed.h"
 
@@ -70,6 +71,30 @@ Test(encoding, only_invalid_bytes_are_converted)
     cr_assert(slice_equal(encoding_as_utf8(mixed, &scratch), expected));
     cr_assert_eq(encoding_as_utf8(valid, &scratch).data, valid.data);
     bytes_fini(&scratch);
+}
+
+Test(encoding, words_are_validated_like_single_characters)
+{
+    static const char *const characters[] = {"a", "é", "я", "温", "ก", "한", "😀", "\xef\xbf\xbf"};
+    uint64_t seed = seed_of_run("encoding");
+
+    for (int round = 0; round < 50000; round++) {
+        uint8_t bytes[40];
+        size_t size = 0, valid = 0, step = 1;
+
+        while (size < 32) {
+            const char *character = characters[seed_below(&seed, 8)];
+
+            while (*character != '\0')
+                bytes[size++] = (uint8_t)*character++;
+        }
+        size = 1 + seed_below(&seed, size);
+        bytes[seed_below(&seed, size)] = (uint8_t)seed_below(&seed, 256);
+        for (; valid < size && step > 0; valid += step)
+            step = utf8_size(bytes + valid, size - valid);
+        if (encoding_valid((struct slice){(const char *)bytes, size}) != valid)
+            cr_assert_fail("round %d", round);
+    }
 }
 
 Test(encoding, agrees_with_jansson_and_always_makes_json)
