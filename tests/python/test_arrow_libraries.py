@@ -25,6 +25,16 @@ def sample():
         "u": pa.array([None, 2**64 - 1, 0], pa.uint64())})
 
 
+@pytest.mark.parametrize("rows", [slice(3, 400), slice(2, 3), slice(1, 2)])
+def test_pandas_strings_in_arrow_are_written_as_objects_are(db, rows):
+    texts = pd.Series(["größe", "", None, 'a "b"\n'] * 100, dtype="string[pyarrow]")
+    frame = pd.DataFrame({"time": range(400), "v": 1.5, "s": texts, "k": texts, "c": texts.astype("category")})
+    frame = pd.concat([frame[:5], frame[5:]])[rows]  # It has several chunks, and an offset.
+    for table, own in ("arrow", frame), ("objects", frame.astype(dict.fromkeys("skc", object))):
+        assert db.write_frame(table, own, tags=["k", "c"]) == len(frame)
+    assert list(db.query("SELECT * FROM arrow")) == list(db.query("SELECT * FROM objects"))
+
+
 def test_each_library_writes_and_reads_every_type(db):
     table = sample()
     sources = {"arrow": table, "polars": pl.DataFrame(table), "duckdb": duckdb.from_arrow(table.set_column(

@@ -300,7 +300,7 @@ def test_a_wrong_port_is_named_and_the_next_node_is_used(site):
 
 # Each of these exists on Windows and macOS. Of the modules that differ between systems, only the listed names do.
 PORTABLE = """array codecs collections contextlib ctypes dataclasses datetime decimal fractions functools gc http
-    importlib itertools json math numbers operator os re socket ssl struct sys threading time typing urllib
+    importlib io itertools json math numbers operator os re socket ssl struct sys threading time typing urllib
     warnings weakref""".split()
 PORTABLE_NAMES = {"os": "PathLike _exit environ fsdecode fsencode getpid path urandom",
                   "time": "get_clock_info monotonic sleep time_ns", "clock": "time_ns",

@@ -121,6 +121,21 @@ def _from_numpy(name: str, values: Any, role: str, missing: Any = None, unit_ns:
     return Column(name, form, len(values), (valid, data, None))
 
 
+def _from_arrow_strings(name: str, chunks: Any, role: str) -> Column:
+    import pyarrow as pa
+
+    def of_array(own: Any, form: str) -> Column:
+        assert own.offset == 0
+        valid, values, *text = own.buffers()
+        return Column(name, form, len(own), (valid, values, text[0] if text else None))
+
+    strings = pa.concat_arrays(chunks.cast(pa.large_string()).chunks)
+    if role == "field":
+        return of_array(strings, "U")
+    tags = strings.dictionary_encode()
+    return of_array(tags.indices, "i")._replace(dictionary=of_array(tags.dictionary, "U"))
+
+
 def _from_pandas(name: str, values: Any, role: str, unit: int) -> Column:
     import numpy
     import pandas
@@ -128,12 +143,15 @@ def _from_pandas(name: str, values: Any, role: str, unit: int) -> Column:
     dtype = values.dtype
     if isinstance(dtype, pandas.CategoricalDtype):
         codes = pandas.Categorical(values).codes
-        dictionary = column(name, dtype.categories, role, unit)
+        is_text = role == "tag" and isinstance(dtype.categories.dtype, pandas.StringDtype)
+        dictionary = column(name, dtype.categories, "field" if is_text else role, unit)
         if dictionary.dictionary is not None:  # Categories are distinct already.
             dictionary = _strings(name, [_values.tag(name, value) for value in dtype.categories])
         if len(dtype.categories) == 0:
             dictionary = _strings(name, [])
         return _from_numpy(name, codes, "field", codes < 0)._replace(dictionary=dictionary)
+    if isinstance(dtype, pandas.StringDtype) and dtype.storage != "python" and role != "time" and len(values):
+        return _from_arrow_strings(name, getattr(values, "array", values).__arrow_array__(), role)
     if dtype.kind == "M":
         times = pandas.DatetimeIndex(values)
         utc = _from_numpy(name, (times.tz_convert(None) if times.tz else times).to_numpy(), role)

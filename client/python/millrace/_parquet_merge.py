@@ -136,5 +136,5 @@ class Merge:
         stale = pa.chunked_array(self.changed[path])
         for positions, batch in _with_positions(self._read(path)):
             near = stale.filter(pc.and_(pc.greater_equal(stale, positions[0]), pc.less_equal(stale, positions[-1])))
-            yield batch.filter(pc.invert(pc.is_in(positions, near.combine_chunks())))
+            yield batch.filter(pc.invert(pc.is_in(positions, near.combine_chunks()))) if len(near) else batch
         yield from self._spool.read(("patch", path))

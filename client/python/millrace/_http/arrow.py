@@ -5,6 +5,7 @@ callbacks on foreign threads (docs/adr/python.md), so pyarrow does that.
 """
 import array as arrays
 import ctypes
+import io
 import itertools
 import operator
 import re
@@ -22,6 +23,7 @@ from .result import Stored, both
 _LETTERS = dict(zip("cCsSiIlLfg", "bBhHiIqQfd"))
 _KINDS = {**dict.fromkeys("cCsSiIl", INTEGER), "L": UNSIGNED, "f": FLOAT, "g": FLOAT, "b": BOOLEAN, "n": None,
           **dict.fromkeys(["u", "z", "U", "Z", "vu", "vz"], STRING)}
+_TEXTS = "u", "z", "U", "Z"
 _TIMES = {"tss": 10**9, "tsm": 10**6, "tsu": 10**3, "tsn": 1, "tdD": 86400 * 10**9, "tdm": 10**6}
 _DECIMAL = re.compile(r"d:\d+,(-?\d\d?)(?:,(32|64|128|256))?")
 _VIEW_SIZE, _VIEW_INLINE_MAX = 16, 12
@@ -80,6 +82,11 @@ def _numbers(array: Array, letter: str, first: int, count: int) -> list[Any]:
     return memoryview(array.read(1, first * size, count * size)).cast(letter).tolist()
 
 
+def _texts(array: Array, form: str, first: int, count: int) -> list[bytes]:
+    ends = _numbers(array, "i" if form.islower() else "q", first, count + 1)
+    return list(map(io.BytesIO(array.read(2, ends[0], ends[-1] - ends[0])).read, map(operator.sub, ends[1:], ends)))
+
+
 def _views(array: Array, first: int, count: int, valid: str) -> list[Any]:
     views = struct.iter_unpack("=i12s", array.read(1, first * _VIEW_SIZE, count * _VIEW_SIZE))
     values = []
@@ -108,10 +115,8 @@ def _plain(field: Field, form: str, array: Array, start: int, count: int) -> lis
         found = [bit == "1" for bit in _bits(array, 1, first, count)]
     elif form in ("vu", "vz"):
         found = _views(array, first, count, valid)
-    elif form in ("u", "z", "U", "Z"):
-        ends = _numbers(array, "i" if form.islower() else "q", first, count + 1)
-        text = array.read(2, ends[0], ends[-1] - ends[0])
-        found = [text[begin - ends[0]:end - ends[0]] for begin, end in itertools.pairwise(ends)]
+    elif form in _TEXTS:
+        found = _texts(array, form, first, count)
     elif form.startswith("d:"):
         found = _decimals(field, array, first, count)
     else:
@@ -168,12 +173,14 @@ def packer(field: Field, batch: Batch, at: int) -> Callable[[int, int], Values]:
                       [value or b"" for value in found] if kind == STRING else
                       arrays.array(LETTERS[kind], [0 if value is None else value for value in found]).tobytes())
 
-    def numbers(start: int, count: int) -> Values:
+    def plain_values(start: int, count: int) -> Values:
         first = array.offset + start + (whole.offset if whole else 0)
         data: Any
         if field.format == "b":
             data = bytearray(8 * count)
             data[::8] = _bits(array, 1, first, count).encode().translate(_FLAGS)
+        elif kind == STRING:
+            data = _texts(array, field.format, first, count)
         elif (letter := _LETTERS[field.format]) != LETTERS[kind]:
             data = arrays.array(LETTERS[kind], _numbers(array, letter, first, count)).tobytes()
         else:
@@ -183,8 +190,8 @@ def packer(field: Field, batch: Batch, at: int) -> Callable[[int, int], Values]:
             present = both(present, _bits(array, 0, first, count).encode().translate(_FLAGS))
         return Values(field.name, kind, present, data)
 
-    is_plain = field.format in ("b", *_LETTERS) and not field.index_format and not (whole and whole.has_nulls)
-    return numbers if is_plain else any_values
+    is_plain = field.format in ("b", *_LETTERS, *_TEXTS) and not (field.index_format or whole and whole.has_nulls)
+    return plain_values if is_plain else any_values
 
 
 # ---- Sources ---------------------------------------------------------------------------------------------------------

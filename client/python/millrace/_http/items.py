@@ -81,7 +81,9 @@ def _block_strings(block: _Reader, rows: int) -> tuple[Sequence[int], list[bytes
     ends = (0, *block.numbers("I", count))
     text = block.take(ends[-1])
     entries = [text[start:end] for start, end in itertools.pairwise(ends)]
-    if not text.isascii():
+    try:
+        (text if text.isascii() else b"\0".join(entries)).decode()
+    except UnicodeDecodeError:
         entries = [decode(entry).encode() for entry in entries]
     if count <= 256 and raw[1::2] == bytes(rows) and not raw[::2].translate(None, _BYTES[:count]):
         return raw[::2], entries

@@ -17,6 +17,7 @@ TAGS_MAX, FIELDS_MAX = 64, 1024
 CACHED_MAX = 4096  # For heads, names, and tables with known types.
 
 _NAME_MAX, _KEY_MAX = 1024, 16384
+_UNUSUAL = re.compile(r"[\\, =\n#\t\ufeff]")  # A text without any of these needs no escape.
 _SPECIAL = {"table": re.compile(rb"[\\, ]"), "other": re.compile(rb"[\\, =]")}
 _NEEDS_HEX = {"table": re.compile(rb"\n|^(?:[#\t]|\xef(?=\xbb\xbf))"), "field": re.compile(rb"\n|^\t"),
               "other": re.compile(rb"\n")}
@@ -27,6 +28,8 @@ _LINE = re.compile(rb'(?:[ \t]|\xef\xbb\xbf)*+(?:#[^\n]*+|\r?(?=\n|\Z)|((?:\\[ ,
 
 
 def _escape(text: str, role: str) -> bytes:
+    if not _UNUSUAL.search(text):
+        return text.encode()
     data = _SPECIAL.get(role, _SPECIAL["other"]).sub(rb"\\\g<0>", text.encode())
     return _NEEDS_HEX.get(role, _NEEDS_HEX["other"]).sub(lambda found: b"\\x%02x" % found[0][0], data)
 
@@ -42,27 +45,31 @@ def name(text: str, role: str) -> bytes:
     return _escape(text, role)
 
 
-def _size_in_key(text: str) -> int:
+def _size_in_key(size: int) -> int:
     """In a series key, a text follows its size, which has seven bits in each byte."""
-    size = len(text.encode())
     return size + (size.bit_length() + 6) // 7
+
+
+@functools.lru_cache(CACHED_MAX)
+def _name_in_head(text: str, role: str) -> tuple[bytes, int]:
+    return name(text, role), _size_in_key(len(text.encode()))
 
 
 def head(table: str, tags: Iterable[tuple[str, str]]) -> bytes:
     """Only a node knows the name under which the database is stored, so the key is checked with the shortest one."""
-    parts = [name(table, "table")]
-    key_size = _size_in_key("d") + _size_in_key(table)
+    text, key_size = _name_in_head(table, "table")
     for key, value in tags:
         if "\0" in value:
             raise InvalidError(f'tag "{key}" has a NUL byte, which a tag cannot contain')
-        parts += b",", name(key, "tag"), b"=", _escape(value, "value")
+        escaped, name_size = _name_in_head(key, "tag")
         if (size := len(value.encode())) > _KEY_MAX:
             raise make("limit", f'tag "{key}": its value has {size} bytes, at most {_KEY_MAX} are allowed: write long '
                                 "text as a string field")
-        key_size += _size_in_key(key) + _size_in_key(value)
-    if key_size > _KEY_MAX:
+        text += b",%b=%b" % (escaped, _escape(value, "value"))
+        key_size += name_size + _size_in_key(size)
+    if key_size + _size_in_key(1) > _KEY_MAX:
         raise InvalidError(f"the series key is longer than {_KEY_MAX} bytes: write long text as a string field")
-    return b"".join(parts)
+    return text
 
 
 @functools.lru_cache(CACHED_MAX)
