@@ -370,6 +370,12 @@ enum err block_builder_add_series(struct block_builder *builder, const void *key
                       id, false, ret_series);
 }
 
+enum err block_builder_add_series_to(struct block_builder *builder, struct slice section,
+                                     struct slice key, uint32_t id, uint32_t *ret_series)
+{
+    return add_series(builder, section, key, id, false, ret_series);
+}
+
 /* ---- Rows ---------------------------------------------------------------------------------- */
 
 static bool grow_rows(struct block_builder *builder, struct builder_table *table)

@@ -59,6 +59,11 @@ MUST_CHECK enum err block_builder_add_series(struct block_builder *builder, cons
                                              size_t key_size, size_t table_key_size, uint32_t id,
                                              uint32_t *ret_series);
 
+/** The same, for a table or a mixed section with the key `section`. */
+MUST_CHECK enum err block_builder_add_series_to(struct block_builder *builder, struct slice section,
+                                                struct slice key, uint32_t id,
+                                                uint32_t *ret_series);
+
 /** Begin a row. ERR_LIMIT: the block has BLOCK_ROWS_MAX rows, or it may take more than half of
  * ENTRY_SIZE_MAX: finish it first. ERR_NO_MEMORY. */
 MUST_CHECK enum err block_builder_row(struct block_builder *builder, uint32_t series,

@@ -7,16 +7,7 @@
 #include "storage/block/block_builder.h"
 #include "storage/block/block_mixed.h"
 #include "storage/block/block_reader.h"
-
-/* The values of a field that are kept. */
-struct trim_field {
-    struct block_field field;
-    uint32_t *rows;    /* Owned: the row of each value, ascending. */
-    uint64_t *bits;    /* Owned: the values; for strings their places in `text`. */
-    struct bytes text; /* The bytes of all strings. */
-    uint32_t count;    /* How many values are kept. */
-    uint32_t at;       /* The next value to add to the new block. */
-};
+#include "storage/codec/column.h"
 
 struct trim {
     struct block_view view;
@@ -41,8 +32,6 @@ struct trim {
     bool *kept; /* For each row. */
     uint8_t *present;
     uint64_t *values;
-    struct trim_field *fields;
-    uint32_t field_count;
 };
 
 static enum err no_memory(uint32_t rows)
@@ -54,55 +43,17 @@ static enum err no_memory(uint32_t rows)
 
 static void free_section(struct trim *trim)
 {
-    for (uint32_t i = 0; i < trim->field_count; i++) {
-        free(trim->fields[i].rows);
-        free(trim->fields[i].bits);
-        bytes_fini(&trim->fields[i].text);
-    }
-    free(trim->fields);
     free(trim->places);
     free(trim->counts);
     free(trim->times_ns);
     free(trim->kept);
     free(trim->present);
     free(trim->values);
-    trim->fields = NULL;
-    trim->field_count = 0;
     trim->places = trim->counts = NULL;
     trim->times_ns = NULL;
     trim->kept = NULL;
     trim->present = NULL;
     trim->values = NULL;
-}
-
-static enum err read_field(struct trim *trim, uint32_t section, uint32_t rows,
-                           struct trim_field *field)
-{
-    const char *strings = NULL;
-    enum err err = block_read_field(trim->block, section, (uint32_t)(field - trim->fields),
-                                    trim->present, trim->values, &strings);
-
-    if (err != ERR_OK)
-        return err;
-    field->rows = malloc((field->field.values + 1u) * sizeof *field->rows);
-    field->bits = malloc((field->field.values + 1u) * sizeof *field->bits);
-    if (field->rows == NULL || field->bits == NULL)
-        return no_memory(rows);
-    for (uint32_t row = 0; row < rows; row++) {
-        uint64_t bits = trim->values[row];
-
-        if (!trim->present[row] || !trim->kept[row])
-            continue;
-        if (strings != NULL) {
-            uint64_t offset = field->text.size;
-
-            bytes_put(&field->text, strings + (uint32_t)bits, (size_t)(bits >> 32));
-            bits = (bits >> 32) << 32 | offset;
-        }
-        field->rows[field->count] = row;
-        field->bits[field->count++] = bits;
-    }
-    return field->text.failed ? no_memory(rows) : ERR_OK;
 }
 
 static uint64_t series_at(const struct trim *trim, uint32_t place)
@@ -127,18 +78,6 @@ static void choose_rows(struct trim *trim, uint32_t runs)
     }
 }
 
-static void change_column(const struct trim *trim, const struct block_section *section,
-                          struct trim_field *field)
-{
-    struct block_trim_column column = {field->field.name, field->field.type, field->bits,
-                                       field->count};
-
-    if (trim->change == NULL || trim->mixed_key.size > 0 || !field_type_is_number(column.type))
-        return;
-    trim->change(trim->ctx, (struct slice){section->table_key, section->table_key_size}, &column);
-    field->field.type = column.type;
-}
-
 static enum err read_section(struct trim *trim, uint32_t at)
 {
     const struct block_section *section = block_section(trim->block, at);
@@ -150,22 +89,14 @@ static enum err read_section(struct trim *trim, uint32_t at)
     trim->kept = calloc(section->rows + 1u, sizeof *trim->kept);
     trim->present = malloc(section->rows + 1u);
     trim->values = malloc((section->rows + 1u) * sizeof *trim->values);
-    trim->fields = calloc(section->fields + 1u, sizeof *trim->fields);
     if (trim->places == NULL || trim->counts == NULL || trim->times_ns == NULL ||
-        trim->kept == NULL || trim->present == NULL || trim->values == NULL || trim->fields == NULL)
+        trim->kept == NULL || trim->present == NULL || trim->values == NULL)
         return no_memory(section->rows);
-    trim->field_count = section->fields;
     err = block_read_runs(trim->block, at, trim->places, trim->counts);
     if (err == ERR_OK)
         err = block_read_times(trim->block, at, trim->times_ns);
     if (err == ERR_OK)
         choose_rows(trim, section->runs);
-    for (uint32_t i = 0; i < section->fields && err == ERR_OK; i++) {
-        trim->fields[i].field = *block_field(trim->block, at, i);
-        err = read_field(trim, at, section->rows, &trim->fields[i]);
-        if (err == ERR_OK)
-            change_column(trim, section, &trim->fields[i]);
-    }
     return err;
 }
 
@@ -186,33 +117,24 @@ uint32_t block_trim_find_key(const struct block_trim_key *keys, uint32_t count, 
     return low < count && keys[low].id == id ? low : count;
 }
 
-static enum err add_key(struct trim *trim, struct slice table_key, struct slice key, uint64_t hash,
-                        uint32_t id, uint32_t *ret_series)
-{
-    if (trim->mixed_key.size > 0)
-        return block_builder_mixed_series(trim->builder, bytes_slice(&trim->mixed_key), key, hash,
-                                          id, ret_series);
-    return block_builder_series(trim->builder, key.data, key.size, table_key.size, hash, id,
-                                ret_series);
-}
-
-/* The builder distinguishes series by their hash. Here each place in each section is a series of
- * its own, even if another has the same key, because callers track the rows of each place. */
+/* Each place in each section is a series of its own, even if another has the same key, because
+ * callers track the rows of each place. */
 static enum err add_series(struct trim *trim, uint32_t section, uint32_t place,
                            uint32_t *ret_series)
 {
     const struct block_section *own = block_section(trim->block, section);
     struct slice table_key = {own->table_key, own->table_key_size}, key;
     uint32_t known = trim->view.header.known, fresh = place - known;
-    uint64_t hash = key_hash((uint32_t[]){section, place}, 2 * sizeof place);
     enum err err;
 
+    if (trim->mixed_key.size > 0)
+        table_key = bytes_slice(&trim->mixed_key);
     if (place < known) {
         uint32_t id = block_view_id(&trim->view, place);
         uint32_t at = block_trim_find_key(trim->replaced, trim->replaced_count, id);
 
         if (at == trim->replaced_count)
-            return add_key(trim, table_key, table_key, hash, id, ret_series);
+            return block_builder_add_series_to(trim->builder, table_key, table_key, id, ret_series);
         key = trim->replaced[at].key;
         fresh = trim->view.header.fresh + at;
     } else if (fresh < trim->view.header.fresh) {
@@ -220,7 +142,7 @@ static enum err add_series(struct trim *trim, uint32_t section, uint32_t place,
     } else {
         return err_set(ERR_CORRUPT, "a run of place %u", place);
     }
-    err = add_key(trim, table_key, key, hash, BLOCK_ID_NONE, ret_series);
+    err = block_builder_add_series_to(trim->builder, table_key, key, BLOCK_ID_NONE, ret_series);
     if (err == ERR_OK && *ret_series < trim->fresh_room)
         trim->fresh_of[*ret_series] = fresh;
     return err;
@@ -240,27 +162,43 @@ static enum err name_section(struct trim *trim, uint32_t at)
     return trim->mixed_key.failed ? no_memory(section->rows) : ERR_OK;
 }
 
-static enum err add_row(struct trim *trim, uint32_t series, uint32_t row)
+/* `trim->values` has a value for each of `rows`. */
+static void change_column(const struct trim *trim, const struct block_section *section,
+                          uint32_t rows, struct block_field *field)
 {
-    enum err err = block_builder_row(trim->builder, series, trim->times_ns[row]);
+    struct block_trim_column column = {field->name, field->type, trim->values, 0};
 
-    for (uint32_t i = 0; i < trim->field_count && err == ERR_OK; i++) {
-        struct trim_field *field = &trim->fields[i];
-        struct slice name = field->field.name;
-        uint64_t bits;
+    for (uint32_t row = 0; row < rows; row++)
+        if (trim->present[row])
+            trim->values[column.count++] = trim->values[row];
+    trim->change(trim->ctx, (struct slice){section->table_key, section->table_key_size}, &column);
+    column_spread(trim->present, rows, column.count, trim->values);
+    field->type = column.type;
+}
 
-        if (field->at == field->count || field->rows[field->at] != row)
-            continue;
-        bits = field->bits[field->at++];
-        if (field->field.type == FIELD_STRING)
-            err = block_builder_string(
-                trim->builder, name.data, name.size,
-                bits >> 32 > 0 ? (const char *)field->text.data + (uint32_t)bits : "",
-                (size_t)(bits >> 32));
-        else
-            err = block_builder_value(trim->builder, name.data, name.size, field->field.type, bits);
+/* Give a field to the rows that were just added. */
+static enum err add_field(struct trim *trim, uint32_t at, uint32_t number)
+{
+    const struct block_section *section = block_section(trim->block, at);
+    struct block_field field = *block_field(trim->block, at, number);
+    uint8_t *present = trim->present;
+    uint64_t *values = trim->values;
+    const char *text = NULL;
+    uint32_t kept = 0;
+    enum err err = block_read_field(trim->block, at, number, present, values, &text);
+
+    if (err != ERR_OK)
+        return err;
+    for (uint32_t row = 0, rows = section->rows; row < rows; row++) {
+        present[kept] = present[row];
+        values[kept] = values[row];
+        kept += trim->kept[row];
     }
-    return err;
+    if (kept == 0)
+        return ERR_OK;
+    if (trim->change != NULL && trim->mixed_key.size == 0 && field_type_is_number(field.type))
+        change_column(trim, section, kept, &field);
+    return block_builder_column(trim->builder, field.name, field.type, kept, present, values, text);
 }
 
 static enum err add_section(struct trim *trim, uint32_t at)
@@ -280,9 +218,11 @@ static enum err add_section(struct trim *trim, uint32_t at)
             if (series == BLOCK_ID_NONE)
                 err = add_series(trim, at, trim->places[run], &series);
             if (err == ERR_OK)
-                err = add_row(trim, series, row);
+                err = block_builder_row(trim->builder, series, trim->times_ns[row]);
         }
     }
+    for (uint32_t field = 0; field < section->fields && err == ERR_OK; field++)
+        err = add_field(trim, at, field);
     free_section(trim);
     return err;
 }
