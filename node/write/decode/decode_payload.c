@@ -173,8 +173,8 @@ static enum err put_fitted(struct ingest_request *request, struct decode_payload
     series = recall_series(request, rows->memo);
     if (!needs_place(request, rows))
         rows->clock.has_row = true;
-    else if ((err = place(request, rows)) != ERR_OK)
-        return err;
+    else if (request->row->time_ns >= request->oldest_ns && (err = place(request, rows)) != ERR_OK)
+        return err; /* A row that is too old is not worth reading its series. */
     err = put(request, series, rows->number);
     while (err == ERR_TYPE_CONFLICT) {
         err = decode_payload_retype(request, rows->payload);
@@ -288,7 +288,7 @@ uint32_t decode_payload_put_run(struct ingest_request *request, struct decode_pa
         }
         if (series[at]->id == BLOCK_ID_NONE ||
             !payload_layout_read_plain(shape.layout, message->bytes, message->arrival_ns, row) ||
-            !set_fields(rows, &shape, series[at]->table) ||
+            row->time_ns < request->oldest_ns || !set_fields(rows, &shape, series[at]->table) ||
             !place_plain(run->ties, &shape.plain, known[at].memo->ties_series, message, row) ||
             !ingest_run_put(rows, series[at], row->time_ns, run->number + at))
             break;
