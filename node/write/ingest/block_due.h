@@ -20,6 +20,11 @@ enum {
     BLOCK_DUE_BODY_MS = 100,
     BLOCK_DUE_PATIENCE_MS_MIN = 2, /* A write has this much patience, or none. */
     BLOCK_DUE_WAVE_MS = 20,        /* How long a slow shard or writer can delay small blocks. */
+    BLOCK_DUE_WINDOW_MIN = 8192,   /* From so many points on, a worker's load is pipelined. */
+    BLOCK_DUE_WINDOW_MAX = 32768,
+    BLOCK_DUE_REFILL_MS = 5, /* How long rows wait for half of such a window. */
+    /* Fewer points in all are a lone write, and more in one share are a batch of a client. */
+    BLOCK_DUE_SHARE_POINTS = 256,
 };
 
 /** The rows that one worker has for one shard. */
@@ -43,6 +48,15 @@ struct block_expected {
     uint64_t flight_end_ms; /* Until when to wait for the last wave; 0: it is acknowledged. */
     uint64_t prompt_end_ms; /* Until when to wait for its prompt writers; 0: they are back. */
     uint32_t patient_per_s; /* The node's rate of writes that have patience. */
+    uint64_t refill_end_ms; /* Until when to wait for pipelined writers; 0: not at all. */
+    bool is_refilled;       /* They have sent half of their window. */
+};
+
+/** The rows that one worker has for all shards. */
+struct block_load {
+    uint64_t points, shares; /* Of those that are pending. */
+    uint64_t since_ms;       /* When the first of them came. */
+    uint64_t in_flight;      /* Points that were sent, and have no response. */
 };
 
 struct block_limits {
@@ -52,6 +66,11 @@ struct block_limits {
     uint64_t wall_offset_ms; /* Added to a time, it gives the time of day. */
     bool is_stopping;
 };
+
+/** Set what is expected of pipelined writers, once in each turn. `*window` estimates how many
+ * points they send before they wait for responses. The caller keeps it, and begins with 0. */
+void block_due_follow_window(const struct block_load *load, uint64_t now_ms, uint64_t *window,
+                             struct block_expected *expected);
 
 /** When the rows leave, unless something changes. UINT64_MAX: not before the next response. */
 uint64_t block_due_ms(const struct block_pending *pending, const struct block_expected *expected,

@@ -119,9 +119,10 @@ struct block_sender {
     struct sender sender; /* Decides when to send the blocks that were cut. */
     struct write_deadline deadline;
     struct throughput throughput;
-    uint64_t in_flight;   /* Bytes of the blocks that the router has. */
-    uint64_t oldest_ms;   /* No block whose requests still wait was read earlier. */
-    uint64_t bytes;       /* Bytes of all blocks that were cut. */
+    uint64_t in_flight;        /* Bytes of the blocks that the router has. */
+    uint64_t points_in_flight; /* Their points. */
+    uint64_t oldest_ms;        /* No block whose requests still wait was read earlier. */
+    uint64_t bytes;            /* Bytes of all blocks that were cut. */
     uint64_t wave_end_ms; /* Until when other shards wait for the last block; 0: it was large. */
 
     /* The rows that are not in a block yet. */

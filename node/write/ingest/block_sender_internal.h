@@ -23,6 +23,7 @@ struct sent_block {
     uint32_t share_count;         /* 0: all requests were told what became of their rows. */
     struct block_batch *gathered; /* The batches of other workers that have rows in it. */
     bool has_converted;           /* Its values may have been converted. */
+    uint32_t points;              /* When it was cut. */
     uint32_t fresh_count;
     /* Owned: the cache's tags of the series whose keys are in the block, in the order of the
      * keys. */

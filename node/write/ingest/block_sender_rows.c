@@ -186,6 +186,7 @@ static enum err make_block(struct block_sender *sender, struct sent_block *block
     if (err == ERR_OK) {
         memcpy(&header, block->entry->bytes + sizeof(struct entry_header), sizeof header);
         CHECK(header.fresh <= sender->series_count);
+        block->points = header.points;
         block->fresh_count = header.fresh;
         block->series_count = sender->series_count;
         memcpy(block->series, sender->series, sender->series_count * sizeof *block->series);

@@ -64,6 +64,15 @@ static void follow_requests(struct block_sender *sender)
     }
 }
 
+static void add_load(const struct block_sender *sender, struct block_load *load)
+{
+    load->points += block_builder_points(sender->builder);
+    load->shares += sender->share_count;
+    load->since_ms = min_u64(load->since_ms, sender->pending.since_ms);
+    load->in_flight +=
+        sender->points_in_flight + (sender->batch.is_in_flight ? sender->batch.pending.points : 0);
+}
+
 void ingest_flush_senders(struct ingest *ingest, uint64_t now_ms)
 {
     const struct worker *worker = ingest->worker;
@@ -74,6 +83,7 @@ void ingest_flush_senders(struct ingest *ingest, uint64_t now_ms)
                                   .bulk_ms = min_u64(ingest->bulk_ms, now_ms),
                                   .wall_offset_ms = ingest->wall_offset_ms,
                                   .is_stopping = worker->phase != WORKER_RUNNING};
+    struct block_load load = {.since_ms = UINT64_MAX};
     uint64_t wave_end_ms = 0;
 
     ingest->bulk_ms = limits.bulk_ms;
@@ -81,7 +91,9 @@ void ingest_flush_senders(struct ingest *ingest, uint64_t now_ms)
         expected.flight_end_ms =
             max_u64(expected.flight_end_ms, block_sender_wave_end(&ingest->senders[i]));
         wave_end_ms = max_u64(wave_end_ms, ingest->senders[i].wave_end_ms);
+        add_load(&ingest->senders[i], &load);
     }
+    block_due_follow_window(&load, now_ms, &ingest->window, &expected);
     return_batches(ingest, now_ms, expected.flight_end_ms);
     expected.has_prompt = now_ms <= writers->until_ms + BLOCK_DUE_WAVE_MS;
     expected.prompt_end_ms = writers->expected > 0 ? min_u64(writers->until_ms, wave_end_ms) : 0;

@@ -36,6 +36,10 @@ static const struct {
     {"its writers", {ROWS(1)}, {.has_prompt = true, .prompt_end_ms = 1005}, {0}, 1005},
     {"no prompt writers", {ROWS(1)}, {.flight_end_ms = 1020}, {0}, 0},
 
+    {"a window that refills", {ROWS(LARGE)}, {.refill_end_ms = 1008}, {0}, 1008},
+    {"not in a shutdown", {ROWS(LARGE)}, {.refill_end_ms = 1008}, {.is_stopping = true}, 0},
+    {"a refilled window", {ROWS(1), .follows_block = true}, {.is_refilled = true}, {0}, 0},
+
     {"patient", {ROWS(1), PATIENT(100)}, {MANY}, {0}, 1056},
     {"the time of day", {ROWS(1), PATIENT(100)}, {MANY}, {.wall_offset_ms = 30}, 1026},
     {"another owner", {ROWS(1), PATIENT(100), .goes_to_owner = true}, {MANY}, {0}, 1052},
@@ -70,6 +74,30 @@ Test(block_due, follows_the_table)
         cr_expect_eq(due_ms, cases[i].due_ms, "%s: %llu", cases[i].name,
                      (unsigned long long)due_ms);
     }
+}
+
+static uint64_t window;
+
+static struct block_expected follow(uint64_t points, uint64_t shares, uint64_t in_flight,
+                                    uint64_t now_ms)
+{
+    struct block_expected expected = {0};
+
+    block_due_follow_window(&(struct block_load){points, shares, 1003, in_flight}, now_ms, &window,
+                            &expected);
+    return expected;
+}
+
+Test(block_due, pipelined_rows_wait_for_half_of_their_window_unless_its_writers_have_left)
+{
+    cr_assert_eq(follow(500, 8, 7000, 1003).refill_end_ms, 0, "the load is light");
+    cr_assert_eq(follow(500, 8, 15500, 1003).refill_end_ms, 1008);
+    cr_assert_eq(follow(1, 1, 0, 1003).refill_end_ms, 0, "a lone write");
+    cr_assert_eq(follow(5000, 4, 0, 1003).refill_end_ms, 0, "a client's batch");
+    cr_assert_eq(follow(7999, 128, 0, 1007).refill_end_ms, 1008);
+    cr_assert(follow(8000, 128, 0, 1007).is_refilled);
+    cr_assert_not(follow(500, 8, 0, 1008).is_refilled);
+    cr_assert_eq(follow(500, 8, 0, 1003).refill_end_ms, 0, "they did not come back");
 }
 
 /* A row that missed the commit of the others would need one of its own. */
