@@ -5,6 +5,7 @@
 #include "storage/base/check.h"
 #include "storage/base/integers.h"
 #include "storage/snapshot/head_segment.h"
+#include "storage/snapshot/section.h"
 
 /* Costs of reading, in about the time that it takes to decode one value. */
 enum {
@@ -13,6 +14,10 @@ enum {
     GROUP_COST = 2000,
     FRAME_COST = 500, /* One field of a group, without its rows. */
 };
+
+/* For so few series and blocks, the directories of the blocks are searched too. The scan's estimate
+ * would otherwise count the blocks of other series, and send a tiny scan to another thread. */
+enum { EXACT_SERIES_MAX = 4, EXACT_BLOCKS_MAX = 256 };
 
 struct selection {
     const struct catalog_view *view;
@@ -197,15 +202,19 @@ enum err scan_head_select(const struct snapshot *snapshot, const struct query *q
                                         count_before(head, query->from_ns)};
     uint32_t first = 0;
     enum err err = ERR_OK;
+    bool is_exact;
 
     if (match->count > 0 && head->count > 0)
         err = select_segments(&selection, snapshot, sources, &first);
-    for (uint32_t i = max_u32(first, selection.too_old);
-         i < head->count && match->count > 0 && err == ERR_OK; i++) {
+    first = max_u32(first, selection.too_old);
+    is_exact = match->count <= EXACT_SERIES_MAX && head->count - first <= EXACT_BLOCKS_MAX &&
+               isinf(rows_needed(&selection));
+    for (uint32_t i = first; i < head->count && match->count > 0 && err == ERR_OK; i++) {
         if (may_have_rows(&selection, &head->blocks[i])) {
             struct snapshot_source source = snapshot_block(&head->blocks[i]);
 
-            bytes_put(sources, &source, sizeof source);
+            if (!is_exact || section_may_have(&source, match->ids, match->count))
+                bytes_put(sources, &source, sizeof source);
         }
     }
     return err == ERR_OK && sources->failed ? err_set(ERR_NO_MEMORY, "scan: a list of head blocks")

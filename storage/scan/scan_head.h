@@ -1,9 +1,9 @@
 /*
  * scan_head.h - select the sources of the head that may have rows of a query.
  *
- * The selection reads only the blocks' summaries (head.h). A block of another table, time or series
- * costs a few comparisons, and its entry is neither read nor counted. The blocks before the query's
- * time are skipped by bisection.
+ * The selection reads the blocks' summaries (head.h), so a block of another table or series costs a
+ * few comparisons. Blocks before the query's time are skipped by bisection. Entries are not
+ * counted, and are read only if the query has few series and blocks.
  *
  * LAYOUTS   Older blocks may also exist as head segments (head_segment.h). Blocks divide the rows
  *           by time, and segments by series and field, so blocks are cheaper for the last minutes

@@ -118,6 +118,21 @@ Test(scan_head, selects_a_block_of_several_tables_for_each_of_them)
     cr_assert_eq(selected("disk", NULL, 2, INT64_MAX), 2);
 }
 
+Test(scan_head, skips_a_recent_block_whose_many_series_surround_the_wanted_one)
+{
+    static struct entries_value values[2000];
+
+    for (uint32_t host = 0; host < 2000; host++)
+        values[host] = row("cpu", host, 1);
+    write_rows(values, 2000);
+    for (uint32_t turn = 0; turn < 5; turn++) {
+        for (uint32_t i = 0; i < 400; i++)
+            values[i] = row("cpu", 5 * i + turn, 2);
+        write_rows(values, 400);
+    }
+    cr_assert_eq(selected("cpu", "h1001", 2, INT64_MAX), 1);
+}
+
 Test(scan_head, skips_a_block_whose_few_series_surround_the_wanted_one)
 {
     for (uint32_t host = 0; host < 3; host++)
