@@ -27,8 +27,8 @@ WorkingDirectory=/root
 ExecStart=/guest_shell.sh
 """
 # The kernel needs no module for NVMe. Its clock is the host's, because QEMU 7 cannot count the instructions of several
-# cores, so its check of the timer would fail on a busy host.
-KERNEL = "root=/dev/nvme0n1 rootwait rw no_timer_check systemd.wants=shell.service"
+# cores, so its checks of the timer and the TSC would fail on a busy host. Any other clock is very slow to read there.
+KERNEL = "root=/dev/nvme0n1 rootwait rw no_timer_check tsc=reliable systemd.wants=shell.service"
 
 
 def tree_with(needs):
