@@ -1,6 +1,7 @@
 """The sizing guide and the tutorial on a machine as Debian ships it, with four cores.
 
-An emulator is too slow for the guide's higher rates. It then writes as fast as it can, and takes longer.
+An emulator is too slow for the guide's higher rates. It then writes as fast as it can, and takes longer, so batches
+get a long timeout.
 """
 import json
 import re
@@ -43,7 +44,7 @@ metrics=$(millrace token add {name}-metrics --role reader)
 before=$(stored)
 test -n "$before"
 millrace-loadgen --token "$token" --db {name} --series {series} --fields {fields} --rate {rows} --batch {batch} \\
-    --duration 1h --max-failed 0 --quiet --json load.json &
+    --nodes 'millrace://127.0.0.1:7400?timeout=15m' --duration 1h --max-failed 0 --quiet --json load.json &
 while kill -0 $! && [ "$(stored)" -lt $((before + {values})) ]; do own_mib; sleep 1; done >samples
 kill $!
 wait $!
