@@ -41,7 +41,7 @@ struct cat {
     int64_t times_ns[SEGMENT_CHUNK_ROWS];
     uint32_t *rows; /* Owned, as is `values`: the values of the chunk, field by field. */
     uint64_t *values;
-    uint32_t row_capacity, value_capacity;
+    uint32_t field_capacity, name_capacity, cell_capacity, row_capacity, value_capacity;
 
     /* Of the current series. */
     struct key_parts parts;
@@ -151,22 +151,10 @@ static enum err left_out(struct cat *cat, enum err err, uint32_t rows, struct sl
 
 static enum err grow(struct cat *cat, uint32_t count)
 {
-    struct cat_field *fields;
-    struct cli_row_field *names;
-    struct cli_row_cell *cells;
-
-    fields = realloc(cat->fields, (count + 1) * sizeof *fields);
-    if (fields == NULL)
+    if (!ARRAY_RESERVE(cat->fields, cat->field_capacity, count) ||
+        !ARRAY_RESERVE(cat->names, cat->name_capacity, count) ||
+        !ARRAY_RESERVE(cat->cells, cat->cell_capacity, count))
         return err_set(ERR_NO_MEMORY, "%" PRIu32 " fields", count);
-    cat->fields = fields;
-    names = realloc(cat->names, (count + 1) * sizeof *names);
-    if (names == NULL)
-        return err_set(ERR_NO_MEMORY, "%" PRIu32 " fields", count);
-    cat->names = names;
-    cells = realloc(cat->cells, (count + 1) * sizeof *cells);
-    if (cells == NULL)
-        return err_set(ERR_NO_MEMORY, "%" PRIu32 " fields", count);
-    cat->cells = cells;
     return ERR_OK;
 }
 

@@ -9,6 +9,9 @@
 #include <unistd.h>
 #include <zlib.h>
 
+/* Exports take two to four times as long at zlib's default level, and are 5 to 10% smaller. */
+#define GZIP_MODE "w4"
+
 static bool ends(const char *name, size_t size, const char *end)
 {
     return size >= strlen(end) && strncasecmp(name + size - strlen(end), end, strlen(end)) == 0;
@@ -59,7 +62,7 @@ FILE *cli_file_stream(int fd, const char *name)
         return NULL;
     if (!cli_file_ends(name, ".gz"))
         out = fdopen(copy, "w");
-    else if ((packed = gzdopen(copy, "w")) != NULL)
+    else if ((packed = gzdopen(copy, GZIP_MODE)) != NULL)
         out = fopencookie(packed, "w", calls);
     if (out == NULL)
         (void)(packed != NULL ? gzclose(packed) : close(copy));

@@ -137,13 +137,11 @@ static inline uint64_t load_digits(const char *data, size_t size)
 }
 
 /* The lengths of readings vary, so a loop over their bytes would be mispredicted. */
-struct cell_plain cell_scan(struct slice text, bool converts)
+struct cell_plain cell_scan(struct slice text)
 {
-    static const double powers[2][8] = {{1, 1e1, 1e2, 1e3, 1e4, 1e5, 1e6, 1e7},
-                                        {-1, -1e1, -1e2, -1e3, -1e4, -1e5, -1e6, -1e7}};
     size_t sign = text.size > 0 && *text.data == '-', size = text.size - sign, mark;
     const char *data = size > 0 ? text.data + sign : "";
-    struct cell_plain plain = {.look = CELL_WHOLE, .has_value = converts && size <= 8};
+    struct cell_plain plain = {.look = CELL_WHOLE, .has_value = size <= 8};
 
     if (size == 0 || text.size > PLAIN_SIZE_MAX)
         return (struct cell_plain){0};
@@ -155,9 +153,8 @@ struct cell_plain cell_scan(struct slice text, bool converts)
         digits = (digits & before) | (digits >> 8 & ~before);
         if (mark == 0 || decimal_non_digits(digits) != 0)
             return (struct cell_plain){0};
-        if (converts) /* Both operands are exact, so the quotient is rounded only once. */
-            plain.value = decimal_eight_float(digits << 8 * (8 - size + (mark < size))) /
-                          powers[sign][size - mark - (mark < size)];
+        plain.digits = decimal_eight_value(digits << 8 * (8 - size + (mark < size)));
+        plain.scale = (uint8_t)(8 * sign + size - mark - (mark < size));
     } else {
         mark = skip_digits(text, sign) - sign;
         if (mark == 0 || skip_digits(text, sign + mark + 1) < text.size)
@@ -216,7 +213,7 @@ static bool is_dashes(struct slice text)
 
 enum cell_look cell_look(struct slice text)
 {
-    enum cell_look look = cell_scan(text, false).look;
+    enum cell_look look = (enum cell_look)cell_scan(text).look;
     struct number number;
     uint64_t bits;
     bool by_point;

@@ -54,14 +54,15 @@ static inline struct slice cell_trim(struct slice text)
 /** What one pass shows about a *plain* number, which has only digits, a minus sign, and a separator
  * between digits. For any other text it is zeroed. */
 struct cell_plain {
-    double value;        /* With the separator as the decimal one. */
-    enum cell_look look; /* As by cell_look(). */
-    char separator;      /* A point, a comma or 0. */
-    bool has_value;
+    uint32_t digits; /* All of them as one number. */
+    uint8_t look;    /* The enum cell_look that cell_look() returns. */
+    char separator;  /* A point, a comma or 0. */
+    uint8_t scale;   /* The number of decimals, plus 8 if it is negative. */
+    bool
+        has_value; /* It has at most eight bytes after the sign, so `digits` and `scale` are set. */
 };
 
-/** With `converts`, a number of up to eight bytes gets its value. */
-struct cell_plain cell_scan(struct slice text, bool converts);
+struct cell_plain cell_scan(struct slice text);
 
 /** Whether the text begins with a digit, after any sign and decimal separator. */
 bool cell_has_digit_first(struct slice text);
@@ -70,7 +71,7 @@ enum cell_groups cell_groups(struct slice text);
 /* The same two for a text whose cell_scan() is at hand. */
 static inline enum cell_look cell_look_of(struct cell_plain plain, struct slice text)
 {
-    return plain.look != CELL_TEXT ? plain.look : cell_look(text);
+    return plain.look != CELL_TEXT ? (enum cell_look)plain.look : cell_look(text);
 }
 static inline enum cell_groups cell_groups_of(struct cell_plain plain, struct slice text)
 {
@@ -92,11 +93,15 @@ bool cell_read(struct slice text, enum field_type type, char mark, uint64_t *ret
 static inline bool cell_read_of(struct cell_plain plain, struct slice text, enum field_type type,
                                 char mark, uint64_t *ret_bits)
 {
+    /* Both operands of the division are exact, so it rounds only once. */
+    static const double divisors[16] = {1,  1e1,  1e2,  1e3,  1e4,  1e5,  1e6,  1e7,
+                                        -1, -1e1, -1e2, -1e3, -1e4, -1e5, -1e6, -1e7};
+
     if (plain.has_value && type == FIELD_INT && plain.separator == 0)
-        *ret_bits = (uint64_t)(int64_t)plain.value;
+        *ret_bits = plain.scale == 0 ? plain.digits : -(uint64_t)plain.digits;
     else if (plain.has_value && type == FIELD_FLOAT &&
              (plain.separator == 0 || plain.separator == mark))
-        *ret_bits = float_to_bits(plain.value);
+        *ret_bits = float_to_bits(plain.digits / divisors[plain.scale]);
     else
         return cell_read(text, type, mark, ret_bits);
     return true;

@@ -53,7 +53,8 @@ enum err csv_end(const struct csv *csv, const struct draft *draft)
 
 /* ---- Rows ---------------------------------------------------------------------------------- */
 
-static inline struct slice text_at(const struct csv *csv, uint32_t at)
+static inline __attribute__((always_inline)) struct slice text_at(const struct csv *csv,
+                                                                  uint32_t at)
 {
     struct slice text = csv->header.keeps_blanks && at < csv->cells.count
                             ? csv->cells.texts[at]
@@ -86,11 +87,13 @@ static enum err add_cell(struct csv *csv, struct draft *draft, uint32_t at)
 {
     const struct csv_header *header = &csv->header;
     const struct csv_column *column = &header->columns[at];
-    struct draft_value value = {text_at(csv, at), DRAFT_CELL, column->type};
-    /* If even the time is quoted, the file quotes every cell, and "" is just an empty cell. */
-    bool meant = is_quoted(csv, at) && (header->ours || !is_quoted(csv, header->time_at));
+    struct draft_value value = {text_at(csv, at), DRAFT_CELL, .type = column->type};
 
-    if (value.text.size == 0 && !meant && column->role != CSV_VALUE)
+    /* If even the time is quoted, the file quotes every cell, and "" is just an empty cell. */
+    if (value.text.size == 0 && is_quoted(csv, at) &&
+        (header->ours || !is_quoted(csv, header->time_at)))
+        value.form = DRAFT_QUOTED;
+    else if (value.text.size == 0 && column->role != CSV_VALUE)
         return ERR_OK;
     if (value.text.size == 0 && column->type == FIELD_STRING && header->ours &&
         is_quoted(csv, header->time_at) && header->titles.quoted[0])
@@ -100,8 +103,6 @@ static enum err add_cell(struct csv *csv, struct draft *draft, uint32_t at)
             "a missing value; import the original export, or remove :string from the "
             "title to skip such cells",
             quote(column->name).text);
-    if (value.text.size == 0 && meant)
-        value.form = DRAFT_QUOTED;
     if (header->is_influx && csv->separator == ',' && value.type == 0 &&
         is_influx_string(value.text))
         value.type = FIELD_STRING;

@@ -29,11 +29,25 @@ static bool grow(struct csv_cells *cells)
     return true;
 }
 
-static char *skip_blanks(char *at, const char *end)
+static inline char *skip_blanks(char *at, const char *end)
 {
     while (at < end && *at == ' ')
         at++;
     return at;
+}
+
+/* Cells are too short for memchr(). A separator is ahead, and seven more bytes after it. */
+static inline char *find_separator_from(char *at, char separator)
+{
+    const uint64_t ones = UINT64_C(0x0101010101010101);
+
+    for (uint64_t word;; at += sizeof word) {
+        memcpy(&word, at, sizeof word);
+        word ^= ones * (uint8_t)separator;
+        word = (word - ones) & ~word & ones << 7;
+        if (word != 0)
+            return at + __builtin_ctzll(word) / 8;
+    }
 }
 
 /* Remove the quotes in place. Returns the byte after the closing quote, or NULL if there is
@@ -58,12 +72,12 @@ enum err csv_cells_split(struct csv_cells *cells, struct slice record, char sepa
 
     cells->count = cells->filled = 0;
     bytes_clear(&cells->buffer);
-    at = (char *)bytes_add(&cells->buffer, record.size + 1);
+    at = (char *)bytes_add(&cells->buffer, record.size + sizeof(uint64_t));
     if (at == NULL)
         return err_set(ERR_NO_MEMORY, "a record of %zu bytes", record.size);
     memcpy(at, record.data, record.size);
     end = at + record.size;
-    for (*end = separator; at <= end; at++) {
+    for (memset(end, separator, sizeof(uint64_t)); at <= end; at++) {
         char *first = skip_blanks(at, end);
         struct slice text = {at, 0};
         bool quoted = *first == '"';
@@ -76,13 +90,13 @@ enum err csv_cells_split(struct csv_cells *cells, struct slice record, char sepa
             if (*at != separator)
                 return err_set(ERR_INVALID, "unexpected text after a closing quote");
         } else {
-            at = rawmemchr(at, separator);
+            at = find_separator_from(at, separator);
             text.size = (size_t)(at - text.data);
         }
         if (cells->count < CSV_CELLS_MAX) {
             if (cells->count == cells->capacity && !grow(cells))
                 return err_set(ERR_NO_MEMORY, "a record of %u cells", (unsigned)cells->count);
-            cells->filled += cell_trim(text).size > 0;
+            cells->filled += text.size > 0 && (*text.data > ' ' || cell_trim(text).size > 0);
             cells->quoted[cells->count] = quoted;
             cells->texts[cells->count++] = text;
         } else if (text.size > 0) {

@@ -113,6 +113,7 @@ static enum err add_tag(struct draft *draft, struct slice name, struct known_col
         return err;
     column->role = column->role != KNOWN_UNDECIDED ? column->role : role;
     column->was_tag |= name.size > 0;
+    draft->has_series_hash = false;
     draft->row.tags[draft->row.tag_count++] = (struct tag){name, value};
     return ERR_OK;
 }
@@ -144,6 +145,7 @@ enum err draft_begin(struct draft *draft, struct slice table, bool ours)
     draft->row.table = table;
     draft->row.tag_count = draft->row.field_count = 0;
     draft->row.has_time = true;
+    draft->has_series_hash = false;
     draft->piece++;
     draft->time.is_local = false;
     draft->field = (struct slice){"", 0};
@@ -223,7 +225,7 @@ static inline void count_value(const struct draft *draft, struct known_column *c
     if (value.form == DRAFT_QUOTED)
         vote_add_string(&column->vote, value.text);
     else
-        vote_add(&column->vote, value.text, value.form == DRAFT_INTEGER);
+        vote_add(&column->vote, value.text, value.plain, value.form == DRAFT_INTEGER);
 }
 
 /* Learn the decimal separator from a cell that is not a string. Returns false if the cell stands
@@ -312,7 +314,7 @@ static enum err add_field(struct draft *draft, struct slice name, struct known_c
     struct slice text = cell_trim(value->text);
     enum field_type type = value->type;
     bool is_stated = type != 0;
-    struct cell_plain plain = {0};
+    struct cell_plain plain = value->plain;
     uint32_t at;
     enum err err = ERR_OK;
 
@@ -328,7 +330,9 @@ static enum err add_field(struct draft *draft, struct slice name, struct known_c
         err = known_find(&draft->known, draft->row.table, name, &column);
     if (err != ERR_OK)
         return err;
-    count_value(draft, column, (struct draft_value){text, value->form, type});
+    if (plain.look == CELL_TEXT && value->form != DRAFT_QUOTED)
+        plain = cell_scan(text);
+    count_value(draft, column, (struct draft_value){text, value->form, type, plain});
     if (draft->only_counts)
         return ERR_OK;
     if (draft->surveying)
@@ -343,8 +347,6 @@ static enum err add_field(struct draft *draft, struct slice name, struct known_c
     }
     if (err != ERR_OK || (value->text.size == 0 && type != FIELD_STRING && !draft->ours))
         return err;
-    if (type != FIELD_STRING)
-        plain = cell_scan(text, true);
     if (value->form == DRAFT_CELL && type != FIELD_STRING && !weigh_cell(draft, name, text, plain))
         return ERR_OK;
     if (draft->surveying)
@@ -356,6 +358,8 @@ static enum err add_field(struct draft *draft, struct slice name, struct known_c
     draft->row.fields[at] = (struct line_field){.name = name, .type = type, .text = value->text};
     draft->slots[at] = (struct draft_slot){column, plain, value->form, .is_stated = is_stated};
     draft->text_size += value->text.size;
+    if (at == 0)
+        (void)draft_repeat_begin(draft);
     return ERR_OK;
 }
 
@@ -518,7 +522,7 @@ static enum err check_number(struct draft *draft, uint32_t at, struct slice text
         return ERR_OK;
     }
     if (groups == CELL_THOUSANDS && !vote_has_groups(&slot->column->vote, groups))
-        vote_add(&slot->column->vote, text, false);
+        vote_add(&slot->column->vote, text, slot->plain, false);
     if (groups != CELL_UNGROUPED && draft->options->decimal == 0 &&
         vote_doubts(&slot->column->vote, groups) && slot->spills == 0 &&
         !(groups == CELL_PAIR && mark == ','))
@@ -806,8 +810,8 @@ static enum err end_piece(struct draft *draft)
     struct repeats_result repeat;
     enum err err = ERR_OK;
 
-    if (draft->row.field_count > 0)
-        draft_repeat_begin(draft);
+    if (draft->row.field_count > 0 && !draft_repeat_begin(draft))
+        draft->summary.is_partial |= !draft->surveying;
     if (draft->row.field_count > 0 && !draft->surveying)
         err = store(draft);
     else if (draft->row.field_count > 0 && !draft->options->keeps_last)

@@ -67,7 +67,8 @@ enum draft_form {
 struct draft_value {
     struct slice text;
     enum draft_form form;
-    enum field_type type; /* The type that the file states, or 0. */
+    enum field_type type;    /* The type that the file states, or 0. */
+    struct cell_plain plain; /* The result of cell_scan() if the caller has it, or else zeroed. */
 };
 
 /* The topics of notes to the user. Each is reported only once for a file. */
@@ -182,6 +183,7 @@ struct draft {
     bool is_doubtful;    /* It must replace no earlier row, and one may have been forgotten. */
     bool keeps_own_tags; /* A tag of its own wins over --tag. */
     bool any_bytes;      /* Its texts need not be UTF-8. */
+    bool has_series_hash; /* draft_repeat_begin() has seen all of its tags. */
     struct calendar_time time;
     struct slice time_text;
     struct slice field; /* In a file with one value per row: its field. Otherwise empty. */
@@ -269,8 +271,9 @@ MUST_CHECK enum err draft_rivals_check(const struct draft *draft);
 /** After the survey, record for the summary which times are stored as fields. */
 void draft_rivals_report(struct draft *draft);
 
-/** For draft_end(): prepare draft_repeat_check() for a row, before its values are converted. */
-void draft_repeat_begin(struct draft *draft);
+/** Prepare draft_repeat_check() for a row that has a field. An early call hides a cache miss, but
+ * the last must follow all tags and the time. Returns false if the row will not be compared. */
+bool draft_repeat_begin(struct draft *draft);
 /** Remember the values of that row. Returns ERR_CANCELED if
  * one would replace an earlier value, and must not. */
 MUST_CHECK enum err draft_repeat_check(struct draft *draft, struct repeats_result *ret_result);

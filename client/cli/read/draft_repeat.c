@@ -25,16 +25,18 @@ static bool is_pointless(struct draft *draft)
            may_replace(draft, draft->lines_before == 0 && !draft->options->has_more_texts);
 }
 
-void draft_repeat_begin(struct draft *draft)
+bool draft_repeat_begin(struct draft *draft)
 {
     uint64_t column = known_number(&draft->known, draft->slots[0].column);
 
     if (is_pointless(draft))
-        draft->summary.is_partial |= !draft->surveying;
-    else if (draft->continues)
+        return false;
+    if (draft->continues || draft->has_series_hash)
         repeats_continue(repeats_of(draft), &draft->row, column);
     else
         repeats_begin(repeats_of(draft), &draft->row, column);
+    draft->has_series_hash = true;
+    return true;
 }
 
 /* Say how the user can keep the row apart from the one in line `earlier` of the import. */

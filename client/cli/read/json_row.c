@@ -272,10 +272,11 @@ static enum err read_wrapped(struct json_text *json, struct draft_value *value)
 static enum err read_bare(struct slice name, struct slice text, bool integers,
                           struct draft_value *value)
 {
-    enum cell_look look = cell_look(text);
+    struct cell_plain plain = cell_scan(text);
+    enum cell_look look = cell_look_of(plain, text);
 
-    *value =
-        (struct draft_value){text, look == CELL_WHOLE && integers ? DRAFT_INTEGER : DRAFT_BARE, 0};
+    *value = (struct draft_value){text, look == CELL_WHOLE && integers ? DRAFT_INTEGER : DRAFT_BARE,
+                                  0, plain};
     if (look != CELL_TEXT && look != CELL_MISSING && look != CELL_COMMA)
         return ERR_OK;
     if (slice_equal(text, WORD("null")))
@@ -387,7 +388,8 @@ static enum err flatten(struct json_row *rows, struct draft *draft)
 
 static struct draft_value decoded_value(const struct json_row_member *member)
 {
-    return (struct draft_value){member->text, member->is_string ? DRAFT_QUOTED : DRAFT_BARE, 0};
+    return (struct draft_value){member->text, member->is_string ? DRAFT_QUOTED : DRAFT_BARE,
+                                .type = 0};
 }
 
 /* Add a member of "fields". `is_path` is set for one from the decoder. */
@@ -777,8 +779,8 @@ static enum err add_sample(struct draft *draft, struct slice time, struct slice 
         draft_note(draft, DRAFT_PRECISION, "%s", doubt);
     }
     if (!slice_equal(value, WORD("null")))
-        err =
-            draft_field(draft, WORD("value"), (struct draft_value){value, DRAFT_BARE, FIELD_FLOAT});
+        err = draft_field(draft, WORD("value"),
+                          (struct draft_value){value, DRAFT_BARE, .type = FIELD_FLOAT});
     return err == ERR_OK ? draft_end(draft) : err;
 }
 

@@ -73,9 +73,8 @@ static void add_large(struct vote *vote, struct slice text)
         vote->too_large += !cell_fits_float(text, '.');
 }
 
-void vote_add(struct vote *vote, struct slice text, bool is_integer)
+void vote_add(struct vote *vote, struct slice text, struct cell_plain plain, bool is_integer)
 {
-    struct cell_plain plain = cell_scan(text, false);
     enum cell_look look = cell_look_of(plain, text);
     enum cell_groups groups = cell_groups_of(plain, text);
 

@@ -52,8 +52,8 @@ struct vote {
 };
 
 /** Count a trimmed value whose appearance tells its type. With `is_integer`, its format makes
- * a number an integer; otherwise it is a float. */
-void vote_add(struct vote *vote, struct slice text, bool is_integer);
+ * a number an integer; otherwise it is a float. `plain` is its cell_scan(), or zeroed. */
+void vote_add(struct vote *vote, struct slice text, struct cell_plain plain, bool is_integer);
 /** Count a trimmed value that its file writes as a string. */
 void vote_add_string(struct vote *vote, struct slice text);
 

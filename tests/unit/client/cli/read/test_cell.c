@@ -25,7 +25,7 @@ Test(cell, a_scan_agrees_with_the_full_reading_of_any_text)
 
         for (size_t i = 0; i < text.size; i++)
             buffer[1 + i] = bytes[seed_below(&seed, round % 2 ? 17 : sizeof bytes - 1)];
-        plain = cell_scan(text, true);
+        plain = cell_scan(text);
         converted += plain.has_value;
         cr_assert_eq(cell_groups_of(plain, text), cell_groups(text), "%s", text.data);
         /* No scan takes a plus sign, which changes no look. */

@@ -12,7 +12,8 @@ static enum field_type type_of(const char *values)
         if (*values == '"')
             vote_add_string(&vote, (struct slice){values + 1, (size_t)(end - values) - 1});
         else
-            vote_add(&vote, (struct slice){values, (size_t)(end - values)}, false);
+            vote_add(&vote, (struct slice){values, (size_t)(end - values)}, (struct cell_plain){0},
+                     false);
     }
     return vote_type(&vote);
 }
@@ -68,12 +69,12 @@ Test(vote, many_distinct_words_are_remarks)
     struct vote vote = {0};
     char text[16];
 
-    vote_add(&vote, slice_from_text("42"), true);
+    vote_add(&vote, slice_from_text("42"), (struct cell_plain){0}, true);
     for (int i = 0; i < 1000; i++) {
         (void)snprintf(text, sizeof text, "remark %d", i % VOTE_WORDS_MAX);
-        vote_add(&vote, slice_from_text(text), false);
+        vote_add(&vote, slice_from_text(text), (struct cell_plain){0}, false);
     }
     cr_assert_eq(vote_type(&vote), FIELD_INT);
-    vote_add(&vote, slice_from_text("one more"), false);
+    vote_add(&vote, slice_from_text("one more"), (struct cell_plain){0}, false);
     cr_assert_eq(vote_type(&vote), FIELD_STRING);
 }
