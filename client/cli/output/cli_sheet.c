@@ -10,6 +10,11 @@ static bool is_format(const struct cli_sheet *sheet, const char *format)
     return strcmp(sheet->format, format) == 0;
 }
 
+static uint32_t column_of(const struct cli_sheet *sheet, uint32_t cell)
+{
+    return cell < sheet->times ? cell : cell + sheet->tags;
+}
+
 static enum err no_memory(void)
 {
     return err_set(ERR_NO_MEMORY, "no memory for the answer");
@@ -52,9 +57,9 @@ static enum err print_rows(struct cli_sheet *sheet, bool last)
     for (uint32_t i = 0; i < sheet->rows.count; i++) {
         struct column *column = &sheet->rows.columns[i];
 
-        column->values[0] = column->values[view.columns.rows];
-        column->present[0] = column->present[view.columns.rows];
-        sheet->typed[i] = column->present[0] != 0;
+        sheet->typed[i] = i < column_of(sheet, sheet->cells) && column->present[view.columns.rows];
+        column->present[0] = sheet->typed[i];
+        column->values[0] = sheet->typed[i] ? column->values[view.columns.rows] : 0;
     }
     sheet->rows.rows = 1;
     return err;
@@ -182,11 +187,6 @@ static enum err settle(struct cli_sheet *sheet, bool timed)
 
 /* ---- Rows ---------------------------------------------------------------------------------- */
 
-static uint32_t column_of(const struct cli_sheet *sheet, uint32_t cell)
-{
-    return cell < sheet->times ? cell : cell + sheet->tags;
-}
-
 /* A time is kept as its text, which has its zone. Only the axis of a plot needs the number. */
 static enum field_type type_of(const struct cli_sheet *sheet, const struct statement_item *cell)
 {
@@ -209,19 +209,25 @@ static enum field_type common_type(const struct cli_sheet *sheet, uint32_t at,
         return FIELD_INT;
     if (column->type != FIELD_UINT || type != FIELD_INT)
         return 0;
-    for (uint32_t row = 0; row < sheet->rows.rows; row++) {
+    for (uint32_t row = 0; row < sheet->rows.rows - (sheet->cells > 0); row++) {
         if (column->present[row] && column->values[row] > INT64_MAX)
             return 0;
     }
     return FIELD_INT;
 }
 
+/* Each cell of a row is set once. A `type` of 0 means that it has no value. */
 static enum err set_cell(struct cli_sheet *sheet, uint32_t at, enum field_type type,
                          const struct statement_item *cell)
 {
     char time[CLI_PRINT_CELL_MAX];
     struct slice text = cell->text;
 
+    if (type == 0) {
+        sheet->rows.columns[at].present[sheet->rows.rows - 1] = 0;
+        sheet->rows.columns[at].values[sheet->rows.rows - 1] = 0;
+        return ERR_OK;
+    }
     sheet->typed[at] = true;
     sheet->rows.columns[at].type = type;
     if (type != FIELD_STRING) {
@@ -242,11 +248,12 @@ static enum err begin_row(struct cli_sheet *sheet)
     if (sheet->rows.rows == COLUMNS_ROWS_MAX || sheet->rows_size > PLOT_SIZE_MAX)
         return err_set(ERR_LIMIT, "cannot plot more than %u rows: use GROUP BY time()",
                        sheet->rows.rows);
-    err = columns_row(&sheet->rows);
+    err = columns_reserve(&sheet->rows, 1);
+    sheet->rows.rows += err == ERR_OK;
     for (uint32_t i = 0; err == ERR_OK && i < sheet->tags; i++) {
         cell.text = sheet->tag_texts[i];
-        if (cell.text.size > 0) /* InfluxQL returns '' for a missing tag. */
-            err = set_cell(sheet, sheet->times + i, FIELD_STRING, &cell);
+        /* InfluxQL returns '' for a missing tag. */
+        err = set_cell(sheet, sheet->times + i, cell.text.size > 0 ? FIELD_STRING : 0, &cell);
     }
     sheet->rows_size += (size_t)sheet->rows.count * CELL_SIZE;
     return err;
@@ -267,7 +274,7 @@ static enum err take_cell(struct cli_sheet *sheet, const struct statement_item *
     }
     if (err == ERR_OK && sheet->cells == 0)
         err = begin_row(sheet);
-    if (err == ERR_OK && type != 0)
+    if (err == ERR_OK)
         err = set_cell(sheet, at, type, cell);
     if (err != ERR_OK || ++sheet->cells + sheet->tags < sheet->rows.count)
         return err;

@@ -8,6 +8,8 @@ bool formula_needs_escape(struct slice text)
                                              "\xef\xbc\xa0"};
     size_t at = 0;
 
+    if (text.size == 0 || ((unsigned char)*text.data > '@' && *text.data != *full_width[0]))
+        return false;
     while (at < text.size && text.data[at] == FORMULA_ESCAPE)
         at++;
     while (at < text.size && text.data[at] == ' ')

@@ -250,21 +250,22 @@ enum err statement_block_get(const struct statement_item *item, struct statement
 struct statement_item statement_block_cell(const struct statement_block_column *column,
                                            uint32_t row)
 {
-    struct statement_item cell = {.kind = statement_block_has(column, row) ? column->kind
-                                                                           : STATEMENT_NULL};
+    uint32_t kind = statement_block_has(column, row) ? column->kind : STATEMENT_NULL;
+    struct slice text = {0};
+    uint64_t bits = 0;
 
-    if (cell.kind == FIELD_STRING && column->ends == NULL) {
+    if (kind == FIELD_STRING && column->ends == NULL) {
         uint64_t place = statement_block_place(column, row);
 
-        cell.text =
+        text =
             (struct slice){column->text + column_string_offset(place), column_string_size(place)};
-    } else if (cell.kind == FIELD_STRING) {
+    } else if (kind == FIELD_STRING) {
         uint32_t entry = statement_block_entry(column, row);
         uint32_t start = entry > 0 ? end_of(column, entry - 1) : 0;
 
-        cell.text = (struct slice){column->text + start, end_of(column, entry) - start};
-    } else if (cell.kind != STATEMENT_NULL) {
-        memcpy(&cell.bits, column->values + row * sizeof cell.bits, sizeof cell.bits);
+        text = (struct slice){column->text + start, end_of(column, entry) - start};
+    } else if (kind != STATEMENT_NULL) {
+        memcpy(&bits, column->values + row * sizeof bits, sizeof bits);
     }
-    return cell;
+    return (struct statement_item){.kind = kind, .bits = bits, .text = text};
 }
