@@ -330,6 +330,8 @@ void column_spread(const uint8_t *present, uint32_t rows, uint32_t count, uint64
         row = end - 1;
         values[row] = values[--count];
     }
-    for (; row > 0 && count < row; row--)
-        values[row - 1] = present[row - 1] ? values[--count] : 0;
+    for (; row > 0 && count < row; row--) { /* Nulls are unpredictable, so this has no branch. */
+        count -= present[row - 1];
+        values[row - 1] = values[count] & -(uint64_t)present[row - 1];
+    }
 }
