@@ -257,10 +257,10 @@ MILLRACE_API void millrace_result_free(struct millrace_result *result); /* NULL 
 typedef int (*millrace_part_cb)(void *ctx, const struct millrace_result *part);
 
 /**
- * Raw rows of a table, however many: in parts of about a MiB, one shard after the other, by series
- * and time. Which series comes first, the site decides; it is the same each time. Parts have the
- * columns that their rows need. Rows with more than 1,983 fields may be split: consecutive parts
- * then have the same times and tags, and each has some of the fields.
+ * Raw rows of a table, however many: in parts of about a MiB (a null may count one byte), one shard
+ * after the other, by series and time. Which series comes first, the site decides; it is the same
+ * each time. Parts have the columns that their rows need. Rows with more than 1,983 fields may be
+ * split: consecutive parts then have the same times and tags, and each has some of the fields.
  *
  * What was acknowledged before it began and stays to its end comes, and comes once, whoever leads
  * meanwhile; what is written while it runs may come or not. on_part is called on this thread.

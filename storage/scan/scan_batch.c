@@ -128,6 +128,7 @@ static size_t empty_size(const struct scan_batch *batch)
 {
     uint32_t asked = batch->decode->query->changes.page_bytes;
 
+    /* The lowest bit is a flag, which means nothing but one byte more to an older node. */
     return is_open_page(batch) && omits_empty_fields(batch) && (asked == 0 || asked % 2 == 1)
                ? 1
                : CELL_SIZE;

@@ -69,7 +69,7 @@ static inline bool statement_block_has(const struct statement_block_column *colu
     return column->kind != STATEMENT_NULL && (column->present == NULL || column->present[row] != 0);
 }
 
-/** The entry of a row in a plain column of strings. It is below `entry_count` unless the cell is null. */
+/** The entry of a row in a plain column of strings, below `entry_count` unless it is null. */
 static inline uint32_t statement_block_entry(const struct statement_block_column *column,
                                              uint32_t row)
 {

@@ -72,8 +72,9 @@ struct changes_page {
     /* The page ends with the row that reaches this size; 0 for 1 MiB. A row counts 9 bytes for its
      * time, and 9 for each tag and field. */
     uint32_t bytes;
-    bool
-        by_values; /* An empty cell of a sparse table counts only 1 byte. So it does if `bytes` is odd. */
+    /* An empty cell of a sparse table counts only 1 byte, as it does if `bytes` is odd. The decoded
+     * parts may then take nine times the size of the page. */
+    bool by_values;
     uint32_t series_end; /* Only series with a lower ID are read; 0 for no bound. */
     /* Called for each batch of the page, which usually has one, and never for an empty page.
      * part->columns has the rows by series and time. The fields of a very wide row are spread over
