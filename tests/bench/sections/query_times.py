@@ -11,7 +11,7 @@ import time
 from typing import Any
 
 from queries.loads import LOADS, Load, Query
-from queries.servers import Digest, InfluxDB, Server
+from queries.servers import Digest, InfluxDB, Server, VictoriaMetrics, VictoriaMetricsWithTls
 from report_page import QUERY_PEERS
 from report_text import OWN
 
@@ -31,6 +31,11 @@ def queries_of(server: Server, load: Load) -> list[Query]:
     """InfluxDB would need most of the whole run for all queries, so it gets those that PromQL cannot express."""
     return [query for query in load.queries if server.takes(load) and server.request(query)
             and not (isinstance(server, InfluxDB) and query.prometheus)]
+
+
+def with_tls(server: Server) -> Server:
+    """TLS is a large part of a short query's time, and only VictoriaMetrics is that fast among the peers."""
+    return VictoriaMetricsWithTls(server.programs, server.folder) if isinstance(server, VictoriaMetrics) else server
 
 
 def prepare(server: Server, load: Load) -> None:
@@ -70,7 +75,8 @@ def query_times(name: str, plan: Plan) -> dict[str, Any]:
     load.batches = lambda: batches
     figures: dict[str, Any] = {query.name: {} for query in load.queries}
     with contextlib.ExitStack() as stack:
-        servers = [stack.enter_context(new_server(kind, plan.programs)) for kind in (OWN, *installed(*QUERY_PEERS))]
+        servers = [with_tls(stack.enter_context(new_server(kind, plan.programs)))
+                   for kind in (OWN, *installed(*QUERY_PEERS))]
         servers = [stack.enter_context(server) for server in servers if queries_of(server, load)]
         with concurrent.futures.ThreadPoolExecutor(len(servers)) as pool:
             list(pool.map(lambda server: prepare(server, load), servers))
