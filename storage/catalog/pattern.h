@@ -7,7 +7,7 @@
  *
  * The first engine that takes a pattern matches it:
  *
- *     none     .*, which matches every value
+ *     memmem   plain ASCII within a value or at one end of it, such as abc, ^abc or .*abc.*; or .*
  *     a set    a list of plain words that must be the whole value, such as ^(a|b\.c)$
  *     RE2      Go's syntax; in time linear in the size of the value
  *     PCRE2    Perl's syntax, such as look-around; it backtracks, up to a limit (pattern_pcre.h)
@@ -51,7 +51,7 @@ MUST_CHECK enum err pattern_new_capturing(struct slice text, const char *what,
                                           struct pattern **ret_pattern);
 void pattern_free(struct pattern *pattern); /* NULL is allowed. */
 
-/** Whether `text` is .* or a set, which compile in time linear in their size. */
+/** Whether `text` needs neither RE2 nor PCRE2, and so compiles in time linear in its size. */
 bool pattern_is_trivial(struct slice text, enum pattern_kind kind);
 
 /** The values that a set matches, borrowed from the pattern. NULL: it may match others too. */

@@ -89,28 +89,47 @@ Test(pattern, groups_capture_by_number_and_by_name)
     cr_expect_eq(pattern_new_capturing(slice_from_text("(?=a)"), "t", &pattern), ERR_INVALID);
 }
 
-Test(pattern, only_anchored_lists_of_words_and_dot_star_are_trivial)
+Test(pattern, only_sets_and_fragments_are_trivial)
 {
-    static const char *const sets[] = {"^a$", "^(a|b\\.c)$", "^$", ".*"};
-    static const char *const others[] = {"",      "a",       "^a",    "^a+$",
-                                         "^a|b$", "^(\\d)$", "^a\\$", "^.*$"};
+    static const char *const trivial[] = {"^a$", "^(a|b\\.c)$", "^$", ".*", "", "a", "^a", ".*a$"};
+    static const char *const others[] = {"^a+$", "^a|b$", "^(\\d)$", "^a\\$",
+                                         "^.*$", "a.*b",  "a\\.*",   "ä"};
 
-    for (size_t i = 0; i < sizeof sets / sizeof *sets; i++)
-        cr_expect(pattern_is_trivial(slice_from_text(sets[i]), PATTERN_ANYWHERE), "%s", sets[i]);
+    for (size_t i = 0; i < sizeof trivial / sizeof *trivial; i++)
+        cr_expect(pattern_is_trivial(slice_from_text(trivial[i]), PATTERN_ANYWHERE), "%s",
+                  trivial[i]);
     for (size_t i = 0; i < sizeof others / sizeof *others; i++)
         cr_expect_not(pattern_is_trivial(slice_from_text(others[i]), PATTERN_ANYWHERE), "%s",
                       others[i]);
 }
 
-Test(pattern, dot_star_matches_what_the_engine_matches_for_it)
+/* An empty repetition changes no meaning, but leaves the pattern to RE2. */
+static void expect_as_engine(const char *start, const char *middle, const char *end)
 {
-    static const char *const values[] = {"", "a", "\n", "a\nb", "\xff", "\xc3\xa4"};
+    static const char *const values[] = {"",     "a",      "ab",     "xab", "abx",   "xabx",
+                                         "axb",  "ab\n",   "\nab",   "\n",  "\xff",  "AB",
+                                         "äabä", "ab\xc3", "\303ab", "aab", "a\nb b"};
+    char text[32], by_engine[32];
 
+    (void)snprintf(text, sizeof text, "%s%s%s", start, middle, end);
+    (void)snprintf(by_engine, sizeof by_engine, "%s%sz{0}%s", start, middle, end);
     for (size_t i = 0; i < sizeof values / sizeof *values; i++) {
         for (enum pattern_kind kind = PATTERN_WHOLE; kind <= PATTERN_ANYWHERE; kind++)
-            cr_expect_eq(matches(".*", kind, values[i]), matches(".*.*", kind, values[i]), "%zu",
-                         i);
+            cr_expect_eq(matches(text, kind, values[i]), matches(by_engine, kind, values[i]),
+                         "/%s/ of kind %d for value %zu", text, (int)kind, i);
     }
+}
+
+Test(pattern, a_fragment_matches_what_the_engine_matches_for_it)
+{
+    static const char *const starts[] = {"", "^", ".*", "^.*"}, *const ends[] = {"", ".*", "$"};
+    static const char *const middles[] = {"", "a", "ab", "b b"};
+
+    for (size_t i = 0; i < sizeof starts / sizeof *starts; i++)
+        for (size_t j = 0; j < sizeof middles / sizeof *middles; j++)
+            for (size_t k = 0; k < sizeof ends / sizeof *ends; k++)
+                if (i != 1 || k != 2) /* That is a set. */
+                    expect_as_engine(starts[i], middles[j], ends[k]);
 }
 
 Test(pattern, has_the_syntax_and_the_meaning_of_go)
