@@ -5,14 +5,13 @@
 #include <sys/syscall.h>
 #include <unistd.h>
 
-#include "node/settings/machine.h"
 #include "node/worker/cpu_pace.h"
 #include "storage/base/check.h"
-#include "storage/base/clk.h"
 #include "storage/base/thread.h"
 
 enum {
     NICE = 10,
+    LEAST_CPU_MS = CPU_PACE_PERIOD_MS / 10, /* With less, merges fall behind steady writes. */
     /* The kernel's numbers of I/O priorities; the C library has no call for them. */
     WHO_THREAD = 1,
     BEST_EFFORT_LOWEST = 2 << 13 | 7,
@@ -24,12 +23,7 @@ struct list {
 
 struct compactor {
     struct thread thread;
-    const struct node *node;
-
-    /* Only the thread uses these. */
-    struct cpu_pace pace;
-    uint64_t charged_ms; /* When its CPU time was last taken from the credit. */
-    int64_t charged_ns;  /* Its CPU time at that moment. */
+    struct cpu_pace pace; /* The thread's. It spans tasks that follow each other. */
 
     pthread_mutex_t lock;
     pthread_cond_t wake;
@@ -62,41 +56,14 @@ static struct compact_task *list_take(struct list *list)
     return task;
 }
 
-/* ---- Pace ---------------------------------------------------------------------------------- */
-
-/* Take the CPU time since the last call from the credit, and add to that once in each tick. */
-static void settle_credit(struct compactor *compactor)
-{
-    int64_t own_ns = cpu_pace_time_ns(CLOCK_THREAD_CPUTIME_ID);
-    struct cpu_pace_clocks now;
-
-    compactor->pace.credit_ns -= own_ns - compactor->charged_ns;
-    compactor->charged_ns = own_ns;
-    if ((int64_t)clk_now_ns() - compactor->pace.seen.wall_ns <
-        CPU_PACE_TICK_MS * (int64_t)NS_PER_MS)
-        return;
-    now = cpu_pace_read();
-    cpu_pace_pass(&compactor->pace, &now, compactor->node->points_per_s);
-}
+/* ---- The thread ---------------------------------------------------------------------------- */
 
 void compactor_pause(void *arg)
 {
-    static const struct timespec tick = {.tv_nsec = CPU_PACE_TICK_MS * (long)NS_PER_MS};
     struct compactor *compactor = arg;
-    uint64_t now_ms = clk_coarse_ms();
 
-    /* A merge calls this for each series, but the thread's clock takes a system call. */
-    if (now_ms == compactor->charged_ms)
-        return;
-    compactor->charged_ms = now_ms;
-    settle_credit(compactor);
-    while (cpu_pace_pauses(&compactor->pace) && !atomic_load(&compactor->node->closing)) {
-        (void)nanosleep(&tick, NULL);
-        settle_credit(compactor);
-    }
+    cpu_pace_pause(&compactor->pace);
 }
-
-/* ---- The thread ---------------------------------------------------------------------------- */
 
 /* Wait for the next task. NULL: the thread has to end. */
 static struct compact_task *wait_for_task(struct compactor *compactor)
@@ -104,8 +71,10 @@ static struct compact_task *wait_for_task(struct compactor *compactor)
     struct compact_task *task;
 
     (void)pthread_mutex_lock(&compactor->lock);
-    while ((task = list_take(&compactor->queue)) == NULL && !compactor->stopping)
+    while ((task = list_take(&compactor->queue)) == NULL && !compactor->stopping) {
+        cpu_pace_restart(&compactor->pace);
         (void)pthread_cond_wait(&compactor->wake, &compactor->lock);
+    }
     (void)pthread_mutex_unlock(&compactor->lock);
     return task;
 }
@@ -139,8 +108,7 @@ enum err compactor_start(struct node *node, struct compactor **ret_compactor)
 
     if (compactor == NULL)
         return err_set(ERR_NO_MEMORY, "the compactor");
-    compactor->node = node;
-    compactor->pace.cores = machine_cores("");
+    compactor->pace.least_cpu_ms = LEAST_CPU_MS;
     (void)pthread_mutex_init(&compactor->lock, NULL);
     (void)pthread_cond_init(&compactor->wake, NULL);
     list_init(&compactor->queue);

@@ -38,7 +38,7 @@ void compactor_stop(struct compactor *compactor);
 
 /** Queue a task. Called by the task's worker, which must not end before done(). */
 void compactor_queue(struct compactor *compactor, struct compact_task *task);
-/** Sleep while writers need the CPU time, for at most half a second. `arg` is the compactor. A
+/** Sleep if the task holds back writers, for less than half a second. `arg` is the compactor. A
  * task's run() calls this every few milliseconds or more often, while it holds no lock. */
 void compactor_pause(void *arg);
 /** Skip run() of the tasks that still wait and for which is_meant() is true. It is called under the

@@ -1,94 +1,98 @@
 #include "node/worker/cpu_pace.h"
 
-#include <stdio.h>
-#include <stdlib.h>
-#include <string.h>
-#include <unistd.h>
+#include <stdatomic.h>
+#include <stdbool.h>
+#include <time.h>
 
 #include "storage/base/clk.h"
 #include "storage/base/integers.h"
 
 enum {
-    /* A node is busy if it stores this many points per second and uses this fraction of a CPU. */
-    BUSY_POINTS_PER_S = 1000,
-    BUSY_PARTS = 12,
-    /* It stays busy for this long, so that one slow fsync does not end the state. */
-    BUSY_TICKS = 10,
-    /* Compactions get this fraction of a CPU. A fraction of the others' time would grow during each
-     * seal, just when writers have the least. */
-    SHARE_PARTS = 10,
-    SPARE_PARTS = 2, /* Writers that wait for the disk leave this fraction of a CPU idle. */
-    DEBT_TICKS = 4,
-    CREDIT_NS_MAX = 100 * 1000 * 1000,
+    BUSY_ROWS_PER_S = 1000,
+    ALONE_PERCENT = 90,   /* A thread that runs for so much of the time keeps nobody waiting. */
+    FASTER_PERCENT = 110, /* A steady rate mostly varies by less. */
+    ROUNDING_MS = 2, /* Both clocks are rounded down, and a period must not seem to begin early. */
 };
 
-/* ---- Clocks -------------------------------------------------------------------------------- */
+/* These publish nothing else, and a lost update of the length does no harm. */
+static _Atomic uint64_t logged_rows;
+static _Atomic uint64_t shared_pause_ms = CPU_PACE_PAUSE_MS_MIN;
 
-int64_t cpu_pace_time_ns(clockid_t clock)
+void cpu_pace_count(uint32_t rows)
 {
-    struct timespec time = {0};
-
-    (void)clock_gettime(clock, &time);
-    return time.tv_sec * (int64_t)NS_PER_S + time.tv_nsec;
+    atomic_fetch_add_explicit(&logged_rows, rows, memory_order_relaxed);
 }
 
-/* The first line of /proc/stat begins with "cpu", and the ticks of user, nice, system and idle. */
-static int64_t read_unused_ns(void)
+static uint64_t rows_per_s(const struct cpu_pace_clocks *then, const struct cpu_pace_clocks *now)
 {
-    FILE *file = fopen("/proc/stat", "re");
-    char line[256], *at = line + sizeof "cpu";
-    int64_t ticks[4] = {0};
-    bool has_line;
-
-    if (file == NULL)
-        return 0;
-    has_line = fgets(line, sizeof line, file) != NULL && strncmp(line, "cpu ", sizeof "cpu") == 0;
-    (void)fclose(file);
-    for (size_t i = 0; has_line && i < sizeof ticks / sizeof *ticks; i++)
-        ticks[i] = strtoll(at, &at, 10);
-    /* On a large host, the sum wraps after some years. Only differences are used. */
-    return (int64_t)((uint64_t)(ticks[1] + ticks[3]) * (NS_PER_S / (uint64_t)sysconf(_SC_CLK_TCK)));
+    return (now->rows - then->rows) * 1000 / max_u64(now->now_ms - then->now_ms, 1);
 }
 
-struct cpu_pace_clocks cpu_pace_read(void)
+/* Compare the pause of the period that has ended with its work. */
+static uint64_t adapt_pause(const struct cpu_pace *pace, const struct cpu_pace_clocks *now)
 {
-    int64_t own_ns = cpu_pace_time_ns(CLOCK_THREAD_CPUTIME_ID);
+    uint64_t pause_ms = atomic_load_explicit(&shared_pause_ms, memory_order_relaxed);
 
-    return (struct cpu_pace_clocks){.wall_ns = (int64_t)clk_now_ns(),
-                                    .own_ns = own_ns,
-                                    .others_ns =
-                                        cpu_pace_time_ns(CLOCK_PROCESS_CPUTIME_ID) - own_ns,
-                                    .unused_ns = read_unused_ns()};
+    if (pace->resumed.now_ms == pace->paused.now_ms)
+        return pause_ms;
+    if (rows_per_s(&pace->paused, &pace->resumed) * 100 >
+        rows_per_s(&pace->resumed, now) * FASTER_PERCENT)
+        pause_ms = min_u64(2 * pause_ms, CPU_PACE_PAUSE_MS_MAX);
+    else
+        pause_ms = max_u64(pause_ms - CPU_PACE_PAUSE_MS_MIN, CPU_PACE_PAUSE_MS_MIN);
+    atomic_store_explicit(&shared_pause_ms, pause_ms, memory_order_relaxed);
+    return pause_ms;
 }
 
-/* ---- Credit -------------------------------------------------------------------------------- */
-
-/* The kernel reports on all of the host's CPUs, of which a container may use only some. The
- * compactor's own time has a low priority too, but is not spare. */
-static int64_t spare_since(const struct cpu_pace *pace, const struct cpu_pace_clocks *now)
+/* What is left of a period once the work has got its least, at the pace of the last one. */
+static uint64_t spare_ms(const struct cpu_pace *pace, const struct cpu_pace_clocks *now)
 {
-    const struct cpu_pace_clocks *then = &pace->seen;
-    int64_t allowed_ns =
-        pace->cores * (now->wall_ns - then->wall_ns) - (now->others_ns - then->others_ns);
-    int64_t unused_ns = (int64_t)((uint64_t)now->unused_ns - (uint64_t)then->unused_ns);
+    uint64_t needed_ms = pace->least_cpu_ms * (now->now_ms - pace->resumed.now_ms) /
+                         max_u64(now->cpu_ms - pace->resumed.cpu_ms, 1);
 
-    if (then->unused_ns == 0 || now->unused_ns == 0)
-        return 0;
-    return min_i64(unused_ns, allowed_ns) - (now->own_ns - then->own_ns);
+    return CPU_PACE_PERIOD_MS - min_u64(needed_ms, CPU_PACE_PERIOD_MS);
 }
 
-void cpu_pace_pass(struct cpu_pace *pace, const struct cpu_pace_clocks *now, uint64_t points_per_s)
+static bool competes_with_writers(const struct cpu_pace *pace, const struct cpu_pace_clocks *now)
 {
-    int64_t wall_ns = now->wall_ns - pace->seen.wall_ns, spare_ns = spare_since(pace, now);
-    int64_t gain_ns = wall_ns / SHARE_PARTS + max_i64(spare_ns - wall_ns / SPARE_PARTS, 0);
+    return rows_per_s(&pace->paused, now) >= BUSY_ROWS_PER_S &&
+           (now->cpu_ms - pace->resumed.cpu_ms) * 100 <
+               (now->now_ms - pace->resumed.now_ms) * ALONE_PERCENT;
+}
 
-    if (points_per_s < BUSY_POINTS_PER_S)
-        pace->busy_ticks = 0;
-    else if (now->others_ns - pace->seen.others_ns >= wall_ns / BUSY_PARTS && spare_ns < wall_ns)
-        pace->busy_ticks = BUSY_TICKS;
-    else if (pace->busy_ticks > 0)
-        pace->busy_ticks--;
-    pace->credit_ns = max_i64(pace->credit_ns, -DEBT_TICKS * gain_ns);
-    pace->credit_ns = min_i64(pace->credit_ns + gain_ns, CREDIT_NS_MAX);
-    pace->seen = *now;
+uint64_t cpu_pace_begin_period(struct cpu_pace *pace, const struct cpu_pace_clocks *now)
+{
+    uint64_t past_ms = now->wall_ms % CPU_PACE_PERIOD_MS, pause_ms = 0;
+    bool is_first = pace->due_ms == 0;
+
+    if (!is_first && competes_with_writers(pace, now))
+        pause_ms = min_u64(adapt_pause(pace, now), spare_ms(pace, now));
+    pace->paused = pace->resumed = *now;
+    pace->due_ms =
+        now->now_ms + (uint64_t)CPU_PACE_PERIOD_MS * (is_first ? 2 : 1) + ROUNDING_MS - past_ms;
+    return pause_ms - min_u64(past_ms, pause_ms);
+}
+
+static struct cpu_pace_clocks read_clocks(void)
+{
+    return (struct cpu_pace_clocks){.now_ms = clk_now_ns() / NS_PER_MS,
+                                    .wall_ms = (uint64_t)clk_wall_ns() / NS_PER_MS,
+                                    .cpu_ms = (uint64_t)clk_thread_ms(),
+                                    .rows =
+                                        atomic_load_explicit(&logged_rows, memory_order_relaxed)};
+}
+
+void cpu_pace_pause(struct cpu_pace *pace)
+{
+    struct cpu_pace_clocks now;
+    uint64_t sleep_ms;
+
+    if (clk_coarse_ms() < pace->due_ms)
+        return;
+    now = read_clocks();
+    sleep_ms = cpu_pace_begin_period(pace, &now);
+    if (sleep_ms == 0)
+        return;
+    (void)nanosleep(&(struct timespec){.tv_nsec = (long)(sleep_ms * NS_PER_MS)}, NULL);
+    pace->resumed = read_clocks();
 }

@@ -1,50 +1,57 @@
 /*
- * cpu_pace.h - limits the CPU time of compactions while writers need it.
+ * cpu_pace.h - pauses long queries and compactions while they hold back writers.
  *
- * The compactor has a credit, from which its CPU time is subtracted, and pauses without credit.
- * While writes keep the node busy, the credit grows by a tenth of a CPU, and by the *spare* time:
- * what the machine spends idle or on work of a low priority, as far as this process may use it. No
- * pause lasts for more than half a second. docs/adr/compaction.md has the reasons.
+ *     | pause | work                     | pause         | work             |
+ *     '-------- CPU_PACE_PERIOD_MS ------'
  *
- * Thread   Any. One thread at a time may use a struct cpu_pace.
+ * Writers that keep up look like writers that fall behind, since both send whatever they can. They
+ * differ only once they get more time: the latter then write faster. So each period begins with a
+ * pause. It doubles if rows entered the log faster during the last one than during the work after
+ * it, and otherwise shrinks. Periods follow the time of day, so that all threads of all nodes pause
+ * together (docs/adr/query-execution.md).
+ *
+ * Work does not pause before it has lasted a whole period, while few rows arrive, or while its
+ * thread has a core to itself. It keeps at least two fifths of each period.
+ *
+ * Thread   Any. A struct cpu_pace belongs to the thread whose work it paces. All threads share the
+ *          length of the pause.
  */
 #ifndef NODE_WORKER_CPU_PACE_H
 #define NODE_WORKER_CPU_PACE_H
 
-#include <stdbool.h>
 #include <stdint.h>
-#include <time.h>
 
-enum { CPU_PACE_TICK_MS = 100 }; /* How often cpu_pace_pass() is meant to be called. */
+enum { CPU_PACE_PERIOD_MS = 500, CPU_PACE_PAUSE_MS_MIN = 50, CPU_PACE_PAUSE_MS_MAX = 300 };
 
-/** Readings of the clocks, or the differences between two readings. */
 struct cpu_pace_clocks {
-    int64_t wall_ns;
-    int64_t own_ns;    /* CPU time of the compactor. */
-    int64_t others_ns; /* CPU time of all other threads of the node. */
-    /* The time of all the host's CPUs that was idle or had a low priority; 0: it is not known. */
-    int64_t unused_ns;
+    uint64_t now_ms;  /* On a steady clock. */
+    uint64_t wall_ms; /* The time of day. */
+    uint64_t cpu_ms;  /* The thread's CPU time. */
+    uint64_t rows;    /* All that have entered the node's log. */
 };
 
-/** Set `cores`, and zero the rest. */
+/** A zeroed struct is valid. */
 struct cpu_pace {
-    uint32_t cores; /* How many the process may use, by its affinity and its quota. */
-    int64_t credit_ns;
-    uint32_t busy_ticks;         /* For how many more ticks the node counts as busy. */
-    struct cpu_pace_clocks seen; /* At the last tick. */
+    uint32_t least_cpu_ms; /* Pauses are cut short, so that the work gets this much in a period. */
+    uint64_t due_ms;       /* When the next period begins; 0: the work has just begun. */
+    /* At the start of this period, and at the end of its pause. They are equal if it had none. */
+    struct cpu_pace_clocks paused, resumed;
 };
 
-/** The CPU time that a clock of a thread or process shows. */
-int64_t cpu_pace_time_ns(clockid_t clock);
-/** Read the clocks, on the compactor's thread. */
-struct cpu_pace_clocks cpu_pace_read(void);
+/** Count rows that have entered the log. */
+void cpu_pace_count(uint32_t rows);
 
-/** Add to the credit for the time since the last tick. */
-void cpu_pace_pass(struct cpu_pace *pace, const struct cpu_pace_clocks *now, uint64_t points_per_s);
-
-static inline bool cpu_pace_pauses(const struct cpu_pace *pace)
+/** The thread begins other work. */
+static inline void cpu_pace_restart(struct cpu_pace *pace)
 {
-    return pace->busy_ticks > 0 && pace->credit_ns <= 0;
+    pace->due_ms = 0;
 }
+
+/** Sleep if a pause is due. Call it every few milliseconds of work, while holding no lock. */
+void cpu_pace_pause(struct cpu_pace *pace);
+
+/** The decision of cpu_pace_pause(), at `due_ms` or later. Returns for how long to sleep, which may
+ * be 0. After a sleep, the caller sets `resumed`. */
+uint64_t cpu_pace_begin_period(struct cpu_pace *pace, const struct cpu_pace_clocks *now);
 
 #endif

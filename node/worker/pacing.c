@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "node/worker/cpu_pace.h"
 #include "node/worker/worker.h"
 #include "replication/log/log_pace.h"
 #include "storage/block/block.h"
@@ -13,7 +14,7 @@ static bool has_budget(const struct worker *worker)
 }
 
 /* Returns 0 if the record is not a block. A follower has not validated the entry yet, but a
- * wrong row count can only change when it is written. */
+ * wrong row count can only change when it is written, and when other work pauses. */
 static uint32_t rows_of(const struct log_record *record)
 {
     const struct buf *entry = record->payload;
@@ -29,13 +30,12 @@ static uint32_t rows_of(const struct log_record *record)
 
 uint64_t pacing_append(struct worker *worker, const struct log_record *record)
 {
-    uint64_t stream;
-    uint32_t rows;
+    uint32_t rows = rows_of(record);
+    uint64_t stream = log_port_append(worker->log, record);
 
+    cpu_pace_count(rows);
     if (!has_budget(worker))
-        return log_port_append(worker->log, record);
-    rows = rows_of(record);
-    stream = log_port_append(worker->log, record);
+        return stream;
     /* Even the empty block that opens a producer's sequence is urgent: a bulk load waits for it. */
     if (rows == 0)
         log_pace_mark_urgent(worker->log);

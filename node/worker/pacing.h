@@ -33,7 +33,7 @@ static inline bool pacing_is_active(const struct pacing *pacing)
 }
 
 /** Append a record to the worker's log port, as log_port_append() does, and mark it if it must not
- * be delayed. Only small blocks of rows may be. */
+ * be delayed. Only small blocks of rows may be. Its rows count for cpu_pace.h. */
 uint64_t pacing_append(struct worker *worker, const struct log_record *record);
 
 /** Look up the schedule, before the worker flushes what a turn has produced. */

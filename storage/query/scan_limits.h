@@ -38,4 +38,12 @@ struct scan_limits {
  */
 MUST_CHECK enum err scan_check(const struct scan_limits *limits);
 
+/** Called by scan_check(), which therefore must not be called with a lock. It may sleep. */
+typedef void (*scan_pause_cb)(void *arg, const struct scan_limits *limits);
+/** Set that function for all scans of this thread. NULL: there is none, as at first. */
+void scan_set_pause(scan_pause_cb pause, void *arg);
+
+/** Subtract an estimate of further work from `values_left`, before it is done. ERR_TOO_LARGE. */
+MUST_CHECK enum err scan_charge(const struct scan_limits *limits, double values);
+
 #endif

@@ -52,7 +52,6 @@ void status_tick(struct worker *worker, uint64_t now_ms)
     status_rates_measure(facts, now_ms - ms_before);
     status_share_send(worker, facts);
     site_reports_replicas(node)->intact = facts->scrub.damaged == 0 && facts->groups_have_caught_up;
-    atomic_store_explicit(&node->points_per_s, facts->rates.points_per_s, memory_order_relaxed);
     status_facts_free(facts);
     ms_before = now_ms;
 }

@@ -1,85 +1,111 @@
-/* The CPU time that compactions get if they would use a whole CPU. */
+/* A model of paced writers beside long work, in steps of a millisecond. */
 #include <criterion/criterion.h>
+#include <stdbool.h>
 
 #include "node/worker/cpu_pace.h"
+#include "storage/base/integers.h"
 
-#define MS INT64_C(1000000)
-
-/* What a host does in each tick, apart from the compactor. */
-struct host {
-    uint32_t cores;
-    int64_t others_ms; /* The CPU time of the node's other threads. */
-    int64_t unused_ms; /* What is idle or has a low priority; -1: the kernel does not report it. */
-    uint64_t points_per_s;
+/* All rates are rows a millisecond. */
+struct site {
+    uint64_t due;    /* What the writers want to write. */
+    uint64_t beside; /* What the site takes while the work runs, */
+    uint64_t alone;  /* and while it pauses. */
+    bool has_core;   /* The work has a core to itself. Otherwise it gets half of one. */
+    uint64_t backlog;
+    uint32_t least_cpu_ms;
 };
 
-static struct cpu_pace pace;
+struct outcome {
+    uint64_t worked_percent;
+    uint64_t behind_ms;      /* The most by which the writers were behind in the second half. */
+    uint64_t first_pause_ms; /* 0: there was none. */
+    uint64_t latest_ms;      /* The latest time in a period at which the work paused. */
+};
 
-/* Returns how long the compactor has run in this tick, in milliseconds. */
-static int64_t tick(const struct host *host)
+static struct outcome simulate(struct site site, uint64_t wall_ms)
 {
-    struct cpu_pace_clocks now = pace.seen;
-    int64_t own_ms = 0;
+    enum { START_MS = 7777, LENGTH_MS = 60000 };
+    struct cpu_pace pace = {.least_cpu_ms = site.least_cpu_ms};
+    struct outcome outcome = {0};
+    uint64_t worked_ms = 0, rows = 0, asleep_ms = 0;
+    bool was_asleep = false;
 
-    for (; own_ms < CPU_PACE_TICK_MS && !cpu_pace_pauses(&pace); own_ms++)
-        pace.credit_ns -= MS;
-    now.wall_ns += CPU_PACE_TICK_MS * MS;
-    now.own_ns += own_ms * MS;
-    now.others_ns += host->others_ms * MS;
-    if (host->unused_ms >= 0) /* The compactor takes the rest from the writers. */
-        now.unused_ns += (host->unused_ms > own_ms ? host->unused_ms : own_ms) * MS;
-    cpu_pace_pass(&pace, &now, host->points_per_s);
-    return own_ms;
+    for (uint64_t ms = 0; ms < LENGTH_MS; ms++) {
+        struct cpu_pace_clocks now = {START_MS + ms, wall_ms + ms,
+                                      site.has_core ? worked_ms : worked_ms / 2, rows};
+        uint64_t written;
+
+        if (was_asleep && asleep_ms == 0)
+            pace.resumed = now;
+        if (now.now_ms >= pace.due_ms)
+            asleep_ms = cpu_pace_begin_period(&pace, &now);
+        was_asleep = asleep_ms > 0;
+        written = min_u64(site.backlog + site.due, asleep_ms > 0 ? site.alone : site.beside);
+        rows += written;
+        site.backlog += site.due - written;
+        if (ms > LENGTH_MS / 2 && site.due > 0)
+            outcome.behind_ms = max_u64(outcome.behind_ms, site.backlog / site.due);
+        if (asleep_ms == 0) {
+            worked_ms++;
+            continue;
+        }
+        asleep_ms--;
+        outcome.first_pause_ms = outcome.first_pause_ms > 0 ? outcome.first_pause_ms : ms;
+        outcome.latest_ms = max_u64(outcome.latest_ms, now.wall_ms % CPU_PACE_PERIOD_MS);
+    }
+    outcome.worked_percent = worked_ms * 100 / LENGTH_MS;
+    return outcome;
 }
 
-static int64_t percent_on(struct host host)
+Test(cpu_pace, writers_that_the_work_holds_back_catch_up_in_each_period)
 {
-    int64_t sum_ms = 0;
+    struct outcome outcome =
+        simulate((struct site){.due = 1000, .beside = 700, .alone = 2000, .backlog = 5000000}, 0);
 
-    pace = (struct cpu_pace){.cores = host.cores};
-    for (int i = 0; i < 20; i++)
-        (void)tick(&host);
-    for (int i = 0; i < 100; i++)
-        sum_ms += tick(&host);
-    return sum_ms / 100;
+    cr_assert_lt(outcome.behind_ms, CPU_PACE_PERIOD_MS / 2);
+    cr_assert_geq(outcome.worked_percent, 40);
 }
 
-Test(cpu_pace, compactions_get_a_tenth_of_a_cpu_and_what_writers_leave)
+Test(cpu_pace, writers_that_keep_up_cost_only_the_shortest_pause)
 {
-    cr_assert_eq(percent_on((struct host){2, 30, 0, 1000000}), 10);
-    cr_assert_eq(percent_on((struct host){2, 180, 20, 1000000}), 10);
-    cr_assert_eq(percent_on((struct host){2, 60, 120, 1000000}), 40);
-    cr_assert_eq(percent_on((struct host){4, 60, 340, 1000000}), 100);
-    cr_assert_eq(percent_on((struct host){2, 60, 0, 10}), 100, "few writes");
-    cr_assert_eq(percent_on((struct host){2, 5, 0, 1000000}), 100, "cheap writes");
+    struct outcome outcome = simulate((struct site){.due = 1000, .beside = 1100, .alone = 2000}, 0);
+
+    cr_assert_eq(outcome.behind_ms, 0);
+    cr_assert_eq(outcome.worked_percent, 90);
 }
 
-Test(cpu_pace, idle_cpus_beyond_the_quota_of_a_container_are_not_spare)
+Test(cpu_pace, work_keeps_two_fifths_beside_writers_that_never_catch_up)
 {
-    cr_assert_eq(percent_on((struct host){1, 90, 1500, 1000000}), 10);
-    cr_assert_eq(percent_on((struct host){16, 90, 1500, 1000000}), 100);
+    struct site site = {.due = 9000, .beside = 700, .alone = 2000};
+    uint64_t percent = simulate(site, 0).worked_percent;
+
+    cr_assert(percent >= 40 && percent <= 43, "%d%%", (int)percent);
 }
 
-Test(cpu_pace, a_kernel_that_does_not_report_idle_time_has_none)
+Test(cpu_pace, work_keeps_the_cpu_time_that_it_asks_for)
 {
-    cr_assert_eq(percent_on((struct host){4, 60, -1, 1000000}), 10);
+    struct site site = {.due = 9000, .beside = 700, .alone = 2000, .least_cpu_ms = 175};
+    uint64_t percent = simulate(site, 0).worked_percent;
+
+    cr_assert(percent >= 70 && percent <= 72, "%d%%", (int)percent);
 }
 
-Test(cpu_pace, one_slow_sync_does_not_end_the_pauses_and_no_debt_prolongs_them)
+Test(cpu_pace, work_does_not_pause_without_writers_or_on_a_core_of_its_own)
 {
-    const struct host busy = {2, 60, 0, 1000000};
-    int64_t sum_ms = 0;
+    struct site idle = {.beside = 700, .alone = 2000};
+    struct site roomy = {.due = 9000, .beside = 700, .alone = 2000, .has_core = true};
 
-    (void)percent_on(busy);
-    (void)tick(&(struct host){2, 0, 0, 1000000});
-    cr_assert_leq(tick(&busy), 10);
-    pace.credit_ns = -30000 * MS;
-    for (int i = 0; i < 6; i++)
-        sum_ms += tick(&busy);
-    cr_assert_gt(sum_ms, 0);
+    cr_assert_eq(simulate(idle, 0).first_pause_ms, 0);
+    cr_assert_eq(simulate(roomy, 0).first_pause_ms, 0);
 }
 
-Test(cpu_pace, this_kernel_reports_its_unused_time)
+Test(cpu_pace, pauses_follow_the_time_of_day_and_spare_short_work)
 {
-    cr_assert_neq(cpu_pace_read().unused_ns, 0);
+    for (uint64_t wall_ms = 0; wall_ms < CPU_PACE_PERIOD_MS; wall_ms += 71) {
+        struct outcome outcome =
+            simulate((struct site){.due = 9000, .beside = 700, .alone = 2000}, wall_ms);
+
+        cr_assert_geq(outcome.first_pause_ms, CPU_PACE_PERIOD_MS);
+        cr_assert_lt(outcome.latest_ms, CPU_PACE_PAUSE_MS_MAX);
+    }
 }
