@@ -111,11 +111,6 @@ bool store_match_is_empty(const struct store *store, const struct query *query)
     return empty;
 }
 
-bool store_match_is_quick(const struct store *store)
-{
-    return !store_lacks_catalog(store) && catalog_series(store->catalog) <= STORE_MATCH_CHECKS_MAX;
-}
-
 /* ---- Listed series ------------------------------------------------------------------------- */
 
 struct key_search {

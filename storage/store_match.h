@@ -26,9 +26,6 @@ enum {
  * QUERY_EQUAL. */
 bool store_match_is_empty(const struct store *store, const struct query *query);
 
-/** Whether the catalog is so small that a scan finds any of its series in about 0.1 ms. */
-bool store_match_is_quick(const struct store *store);
-
 /** Whether a series has the tag values of a query whose conditions are all QUERY_EQUAL. True also
  * if its key is corrupt, so that a scan reports that. */
 bool store_match_tags(const struct catalog_view *view, uint32_t id, const struct query *query);

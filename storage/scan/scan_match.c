@@ -45,11 +45,13 @@ static enum err reserve(struct finder *finder, uint32_t more)
 {
     uint64_t capacity = finder->capacity;
     uint32_t *ids;
+    enum err err;
 
     if (exceeds_most(finder, (uint64_t)finder->match.count + more))
         return ERR_END;
-    if (more <= finder->capacity - finder->match.count)
-        return ERR_OK;
+    err = scan_charge(finder->limits, more); /* A series counts as one value. */
+    if (err != ERR_OK || more <= finder->capacity - finder->match.count)
+        return err;
     while (capacity < (uint64_t)finder->match.count + more)
         capacity = capacity == 0 ? 64 : 2 * capacity;
     ids = reallocarray(finder->match.ids, (size_t)capacity, sizeof *ids);

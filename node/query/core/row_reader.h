@@ -116,6 +116,9 @@ struct order_key row_reader_series(const struct row_reader *reader, uint32_t row
 /** All tags of that series, borrowed until the next call of this function or the next read. */
 const struct order_tags *row_reader_series_tags(struct row_reader *reader, uint32_t row);
 
+/** The memory of the slices that have arrived, which bounds the rows up to the next request. */
+uint64_t row_reader_bytes(const struct row_reader *reader);
+
 /** Skip the rest of the current group. */
 void row_reader_skip_group(struct row_reader *reader);
 /** Continue with another limit and direction. Reading resumes at the group that follows the current

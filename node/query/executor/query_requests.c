@@ -322,7 +322,7 @@ static void read_shape(const struct buf *batch, uint64_t *ret_columns, uint64_t 
 /* Batches are compressed, so a few bytes can stand for many cells. */
 bool query_requests_are_small(const struct query_requests *requests)
 {
-    enum { BYTES_MAX = 8192, CELLS_MAX = 2048 };
+    enum { BYTES_MAX = 32 * 1024, CELLS_MAX = 2048 };
     uint64_t cells = 0, columns, rows;
 
     if (requests->encoded > BYTES_MAX)

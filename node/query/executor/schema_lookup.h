@@ -9,6 +9,9 @@
  * heard from its leader recently. Waiting lookups share their requests to the leader, and fail
  * after five seconds.
  *
+ * The other workers keep their latest small results. They reuse one without any mail while worker 0
+ * reports the same applied index, and that it would not take the fresh path.
+ *
  * Memory   Databases count in BUDGET_RESULTS; for tables see table_list.h. The latest lists of
  *          tables are cached until the schema changes or their memory is needed.
  * Thread   That of the worker passed to each function.
@@ -35,12 +38,17 @@ struct schema_lookup {
     /* Private: */
     struct worker *origin;
     struct schema_lookup *next;
+    struct bytes key; /* Identifies what is wanted. Empty: the result is not to be kept. */
+    uint64_t applied; /* The index of the meta group at which the tables were copied. */
     uint64_t counted;
     uint64_t since_ns, listed_ns; /* When it began, and when the leader's list arrived. */
 };
 
-/** Register the part that serves lookups, if this is worker 0. ERR_NO_MEMORY. */
+/** Register the part that serves lookups. ERR_NO_MEMORY. */
 MUST_CHECK enum err schema_lookup_open(struct worker *worker);
+/** Call this in each turn, after the last entry was appended and before any is written or sent. The
+ * other workers thus stop reusing results before this node helps to commit a change. */
+void schema_lookup_end_turn(struct worker *worker);
 
 /** Start a lookup, and free its earlier result. done() is called once, possibly before this
  * returns. Until then, the caller must be counted in worker->requests. */

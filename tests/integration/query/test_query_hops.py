@@ -5,7 +5,7 @@ import json
 import pytest
 
 from harness import wait_until
-from harness.influxql import last_column
+from harness.influxql import Case, last_column, send
 
 SENSORS, ROWS = 12, 288
 DAY = "time >= 0 AND time < 1d"
@@ -42,6 +42,20 @@ def test_a_panel_takes_one_scan_and_no_query_thread(site, condition):
     expect_hops(site, PANEL.replace("= 's7'", condition), list(range(7000, 7000 + ROWS)), 0, 1)
 
 
+def test_a_small_subquery_takes_no_query_thread(site):
+    wait_until(lambda: hops(site, f"SELECT max(mean) FROM ({PANEL})")[:2] == ([7000 + ROWS - 1], 0), "it takes one")
+
+
+def test_no_worker_keeps_the_type_of_a_dropped_field(site):
+    """Each query has a connection of its own, and so meets any worker."""
+    node = site.nodes[0]
+    for literal, value in ('"a"', "a"), ("1.5", 1.5), ("true", True):
+        node.write("/write?db=d", f"retyped v={literal} 0")
+        for _ in range(8):
+            assert last_column(node, "d", "SELECT last(v) FROM retyped") == [value]
+        assert send(node.http, Case("DROP MEASUREMENT retyped", url="db=d")).startswith("200")
+
+
 @pytest.fixture(scope="module")
 def home(site):
     site.nodes[0].write("/write?db=home", "".join(f"{table},id=s{number} v={number} 0\n"
@@ -56,7 +70,12 @@ def home(site):
     ("/prometheus/home/api/v1/label/id/values?match[]=b_v&start=0&end=1", {"status": "success", "data": ["s1"]}),
     ("/prometheus/home/api/v1/series?match[]=b_v&start=0&end=1",
      {"status": "success", "data": [{"__name__": "b_v", "id": "s1"}]}),
-], ids=["any table", "label values", "series"])
+    ("/prometheus/home/api/v1/label/id/values?match[]=b_v%7Bid%3D~%22.*1.*%22%7D&start=0&end=1",
+     {"status": "success", "data": ["s1"]}),
+    ("/query?db=home&q=SHOW+TAG+VALUES+WITH+KEY=id+WHERE+id=~/2/",
+     {"results": [{"statement_id": 0, "series": [
+         {"name": "c", "columns": ["key", "value"], "values": [["id", "s2"]]}]}]}),
+], ids=["any table", "label values", "series", "label values by a fragment", "tag values by a fragment"])
 def test_a_short_list_takes_no_query_thread(home, path, expected):
     def steps():
         before = home.metric("millrace_query_thread_steps_total")
@@ -86,14 +105,16 @@ def test_an_unknown_sensor_takes_no_scan(site):
     expect_hops(site, PANEL.replace("s7", "none"), [], 0, 0)
 
 
-def test_raw_rows_of_one_sensor_take_one_scan(site):
-    wait_until(lambda: hops(site, "SELECT v FROM t WHERE id = 's7' LIMIT 2")[::2] == ([7000, 7001], 1), "more scans")
+def test_raw_rows_of_one_sensor_take_one_scan_and_no_query_thread(site):
+    expect_hops(site, "SELECT v FROM t WHERE id = 's7' LIMIT 2", [7000, 7001], 0, 1)
 
 
 @pytest.mark.parametrize("q", [
     pytest.param(PANEL.replace("5m", "10s"), id="many filled windows"),
     pytest.param(PANEL.replace("id = 's7' AND ", ""), id="many points"),
-    pytest.param(PANEL.replace("= 's7'", "=~ /7/"), id="regular expression"),
+    pytest.param(PANEL.replace("= 's7'", "=~ /[7]/"), id="regular expression"),
+    pytest.param(PANEL.replace("mean(v)", "mean(v) / 2").replace("= 's7'", "=~ /[7]/ AND v / 2 > 0"),
+                 id="regular expression between divisions"),
     pytest.param(PANEL.replace("= 's7'", "=~ /^(s7|s8)$/ AND id !~ /^s8+$/"), id="regular expression after a set"),
     pytest.param(PANEL.replace("mean(v)", "mean(/^v$/)"), id="set of fields"),
     pytest.param(PANEL.replace("mean(v)", "mean(*)"), id="wildcard"),
@@ -101,7 +122,8 @@ def test_raw_rows_of_one_sensor_take_one_scan(site):
     pytest.param(PANEL.replace("mean(v)", "mean(v), moving_average(mean(v), 2000)"), id="long moving average"),
     pytest.param(PANEL.replace("SELECT", "SELECT" + " " * 1024), id="long text"),
     pytest.param(PANEL + " tz('UTC')", id="time zone"),
-    pytest.param(f"SELECT max(mean) FROM ({PANEL})", id="subquery"),
+    pytest.param("SELECT median(v) FROM (SELECT v FROM t)", id="large subquery"),
+    pytest.param("SELECT v FROM t", id="many raw rows"),
     pytest.param("SELECT mean(f7) FROM wide", id="many fields"),
 ])
 def test_steps_that_may_take_long_run_on_a_query_thread(site, q):

@@ -236,16 +236,27 @@ static bool is_simple(const struct influxql_expr *expr, const struct influxql_ex
     return true;
 }
 
-bool influxql_needs_little(const struct influxql_statement *statement)
+static bool reads_tables(enum influxql_kind kind)
 {
-    const struct influxql_clauses *select = &statement->clauses;
+    return kind == INFLUXQL_SELECT || kind == INFLUXQL_SHOW_MEASUREMENTS ||
+           kind == INFLUXQL_SHOW_FIELD_KEYS || kind == INFLUXQL_SHOW_TAG_KEYS ||
+           kind == INFLUXQL_SHOW_TAG_VALUES;
+}
 
-    if (statement->kind != INFLUXQL_SELECT || select->zone != NULL || select->into != NULL)
+static bool has_simple_clauses(const struct influxql_clauses *select)
+{
+    if (select->zone != NULL || select->into != NULL)
         return false;
     for (const struct influxql_source *at = select->sources; at != NULL; at = at->next) {
-        if (at->subquery != NULL || (at->table->kind != INFLUXQL_NAME && !is_trivial(at->table)))
+        if (at->subquery != NULL ? !has_simple_clauses(at->subquery)
+                                 : at->table->kind != INFLUXQL_NAME && !is_trivial(at->table))
             return false;
     }
     return is_simple(select->fields, NULL) && is_simple(select->where, NULL) &&
-           is_simple(select->groups, NULL);
+           is_simple(select->groups, NULL) && is_simple(select->keys, NULL);
+}
+
+bool influxql_needs_little(const struct influxql_statement *statement)
+{
+    return reads_tables(statement->kind) && has_simple_clauses(&statement->clauses);
 }

@@ -20,9 +20,9 @@ MUST_CHECK enum err influxql_needs_tables(const struct influxql_statement *state
 /** Whether a newer schema could change the result of a SELECT, because it has a wildcard, a pattern
  * for names, or an unknown name. A name that is compared with a string is assumed to be a tag. */
 bool influxql_needs_fresh_schema(const struct influxql_job *with);
-/** Whether a statement, whose text must be short, is a SELECT that can be planned in brief steps
- * (job.h). It must have no INTO, subquery, time zone or wildcard, no large count as an argument,
- * and no pattern other than .* or a set of words, in FROM or in a condition. */
+/** Whether a statement, whose text must be short, is a SELECT or a SHOW of names that can be
+ * planned in brief steps (job.h). It must have no INTO, time zone or wildcard, no large count as an
+ * argument, and only trivial patterns (pattern.h), which stand in FROM or in a condition. */
 bool influxql_needs_little(const struct influxql_statement *statement);
 
 /** Whether FROM has a regular expression, for which only a fresh schema has all tables. */

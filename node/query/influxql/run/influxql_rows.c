@@ -652,6 +652,16 @@ static enum err step(struct job *base, struct job_env *env, enum job_next *ret_n
     return err;
 }
 
+/* A step works through the slices that have arrived, and then has to request more. */
+static bool is_brief(const struct job *base)
+{
+    const struct rows_job *job = (const struct rows_job *)base;
+
+    return job->plan->with->is_simple && !job->transforms &&
+           (job->reader == NULL ||
+            row_reader_bytes(job->reader) * job->plan->formula.count <= 2 * JOB_BRIEF_BYTES);
+}
+
 static void free_job(struct job *base, struct job_env *env)
 {
     struct rows_job *job = (struct rows_job *)base;
@@ -707,7 +717,7 @@ enum err influxql_rows_new(const struct influxql_plan *plan, struct job **ret_jo
     if (job == NULL)
         return env->memory.refused;
     *job = (struct rows_job){
-        .job = {.step = step, .free = free_job},
+        .job = {.step = step, .free = free_job, .is_brief = is_brief},
         .plan = plan,
         .transforms = plan->input_count > 0 && plan->inputs[0].transform_count > 0,
         .keeps_series = influxql_subquery_keeps_series(plan),

@@ -798,6 +798,15 @@ static enum err plan(struct show *show)
     return err != ERR_OK ? err : plan_list(show);
 }
 
+/* A step works through what the job holds, and then has to request more. */
+static bool is_brief(const struct job *job)
+{
+    const struct show *show = (const struct show *)job;
+
+    return show->with->is_simple && show->sieve == NULL &&
+           show->with->env->memory.used <= JOB_BRIEF_BYTES;
+}
+
 static void free_show(struct job *job, struct job_env *env)
 {
     struct show *show = (struct show *)job;
@@ -821,7 +830,7 @@ enum err influxql_schema_new(const struct influxql_job *with, struct job **ret_j
 
     if (show == NULL)
         return memory->refused;
-    *show = (struct show){.job = {.free = free_show},
+    *show = (struct show){.job = {.free = free_show, .is_brief = is_brief},
                           .with = with,
                           .statement = with->statement,
                           .names = {.memory = memory, .what = WHAT}};

@@ -484,7 +484,7 @@ static bool is_brief(const struct job *job)
 {
     const struct select *select = (const struct select *)job;
 
-    if (select->subquery != NULL)
+    if (select->subquery != NULL && !influxql_subquery_is_brief(select->subquery))
         return false;
     if (select->work != NULL)
         return job_is_brief(select->work);

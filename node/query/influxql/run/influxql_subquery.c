@@ -14,6 +14,8 @@ enum {
     PREVIEW_STEPS_MAX = 64,
     /* Groups with several series mostly show in a short list, which saves listing all series. */
     SHORT_LIST = 4096,
+    BRIEF_CELLS = 4096, /* A brief step compresses or scans at most so many. */
+    SERIES_CELLS = 32,  /* A series counts as so many. */
 };
 
 static const char WHAT[] = "a subquery";
@@ -35,6 +37,7 @@ struct influxql_subquery {
     struct influxql_job with;   /* The context of the inner SELECTs. */
     enum way way;
     struct held_rows *rows; /* Owned. NULL until the inner SELECTs run. */
+    uint64_t cells;         /* How many it has been given. */
     struct err_note error;  /* The first error in a callback of the form. */
 
     /* All tables have the same fields. A type is 0 until there is a value. */
@@ -296,6 +299,7 @@ static void take_series(struct influxql_response *response, const struct influxq
 
     if (sub->error.code != ERR_OK)
         return;
+    sub->cells += SERIES_CELLS;
     sub->has_raw_rows |= influxql_select_plan(sub->inner)->raw;
     err = sub->field_of == NULL ? add_names(sub, series, response->column_count) : ERR_OK;
     if (err == ERR_OK)
@@ -402,6 +406,7 @@ static uint32_t take_run(struct influxql_response *response, const struct influx
 
     if (sub->error.code != ERR_OK)
         return run->count;
+    sub->cells += (uint64_t)count * response->column_count;
     if (sub->way == MAY_STREAM && !sub->widened && held_rows_are_many(sub->rows))
         try_streaming(sub);
     if (!sub->widened)
@@ -779,6 +784,13 @@ enum err influxql_subquery_serve(struct influxql_subquery *sub, struct job *oute
     request = &sub->requests[sub->requests_left - 1];
     return sub->way == PUSHING ? forward(sub, request, ret_next)
                                : serve_from_rows(sub, request, ret_next);
+}
+
+bool influxql_subquery_is_brief(const struct influxql_subquery *sub)
+{
+    return sub->with.is_simple && sub->cells <= BRIEF_CELLS &&
+           sub->request.charged <= JOB_BRIEF_BYTES &&
+           (sub->inner == NULL || job_is_brief(sub->inner));
 }
 
 /* ---- The lifetime of a subquery -------------------------------------------------------------- */

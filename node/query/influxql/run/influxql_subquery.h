@@ -44,6 +44,9 @@ MUST_CHECK enum err influxql_subquery_step(struct influxql_subquery *sub, enum j
 MUST_CHECK enum err influxql_subquery_serve(struct influxql_subquery *sub, struct job *outer,
                                             enum job_next *ret_next);
 
+/** Whether the subquery's own part of the next step is brief (job.h). */
+bool influxql_subquery_is_brief(const struct influxql_subquery *sub);
+
 /** Whether a list of sources, with its subqueries, can stand for more than one table. */
 bool influxql_subquery_has_several_tables(const struct influxql_source *source);
 

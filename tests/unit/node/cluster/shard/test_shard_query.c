@@ -418,6 +418,39 @@ Test(shard_query, a_tiny_scan_runs_on_the_worker_unless_its_pattern_must_be_comp
     cr_assert_eq(last_rows, ROWS);
 }
 
+static void write_hosts(int count)
+{
+    static struct entries_value values[BLOCK_ROWS_MAX];
+    static char names[BLOCK_ROWS_MAX][16];
+
+    for (int i = 0; i < count; i++) {
+        (void)snprintf(names[i % BLOCK_ROWS_MAX], sizeof *names, "h%d", i);
+        values[i % BLOCK_ROWS_MAX] =
+            (struct entries_value){"cpu", names[i % BLOCK_ROWS_MAX], 0, "v", FIELD_INT, 1, NULL, 0};
+        if (i % BLOCK_ROWS_MAX == BLOCK_ROWS_MAX - 1 || i == count - 1)
+            store_rig_write(&stored, &(struct entries_from){0}, values,
+                            (size_t)(i % BLOCK_ROWS_MAX) + 1);
+    }
+}
+
+Test(shard_query, a_short_list_runs_on_the_worker_and_a_long_one_at_a_low_priority)
+{
+    enum { HOSTS = 10000 };
+
+    query.about = QUERY_VALUES;
+    query.fields[query.field_count++] = "host";
+    cr_assert(needs_no_thread());
+    cr_assert_eq(last_rows, 1);
+    write_hosts(HOSTS);
+    worker.turns++;
+    (void)ask();
+    if (express_count > 0) /* The worker has run out of time before its estimate. */
+        run_express();
+    cr_assert_eq(job_count, 1);
+    run_both();
+    cr_assert_eq(last_rows, HOSTS + 1);
+}
+
 Test(shard_query, the_worker_leaves_scans_to_a_thread_once_they_have_filled_its_turn)
 {
     memory_set_pressure(MEMORY_AMPLE);
@@ -446,11 +479,12 @@ Test(shard_query, a_large_scan_goes_from_the_worker_straight_to_a_low_priority)
     cr_assert(is_straight);
 }
 
-/* Give every thread of the low priority a scan, and let `more` wait. Lists count as large. */
+/* Give every thread of the low priority a scan, and let `more` wait. A list of databases
+ * counts as large. */
 static void fill_pool(unsigned more)
 {
     memory_set_pressure(MEMORY_AMPLE);
-    query.about = QUERY_SERIES;
+    query.about = QUERY_DATABASES;
     for (unsigned i = 0; i < 2 * THREADS + more; i++)
         (void)ask();
     cr_assert_eq(job_count, 2 * THREADS);
@@ -462,7 +496,7 @@ Test(shard_query, a_large_scan_tries_to_pass_those_of_another_query_after_the_sm
     struct query small = query, large = query;
 
     fill_pool(2);
-    large.about = QUERY_SERIES;
+    large.about = QUERY_DATABASES;
     large.from_ns = 1;
     for (int i = 0; i < THREADS + 3; i++)
         send_other(&large);
