@@ -243,8 +243,9 @@ def test_blocks_that_exceed_the_limit_for_a_body_are_sent_as_shorter_batches_of_
     far.write("t", {name: 0}, time=0)
     proxy.faults, proxy.requests = [lambda *_: (413, NODE, b'{"error":"too large"}')], []
     assert far.write_columns("t", n, {name: n}) == len(n) and far.counts == (8001, 8001, 0)
-    assert [body.startswith(b"t v") for body in proxy.requests] == [False, True, True]
-    assert sum(body.count(b"\n") for body in proxy.requests[1:]) == len(n)
+    blocks, *texts = proxy.requests
+    assert not blocks.startswith(b"t v") and all(text.startswith(b"t v") and len(text) <= 2**19 for text in texts)
+    assert sum(text.count(b"\n") for text in texts) == len(n)
 
 
 def test_a_node_before_0_14_is_skipped_or_refused(site, far, proxy):
