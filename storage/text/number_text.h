@@ -49,7 +49,7 @@ static inline char *number_text_value(char *at, enum field_type type, uint64_t b
 /** Append `before`, and then such a value. A failed allocation sets `out->failed`. */
 void number_text_put(struct bytes *out, struct slice before, enum field_type type, uint64_t bits);
 
-/** Reserve `size` bytes after the end of `out`. Returns the first, or NULL if there is no memory. */
+/** Reserve `size` bytes after the end of `out`. Returns the first, or NULL without memory. */
 static inline char *number_text_reserve(struct bytes *out, size_t size)
 {
     if (out->capacity - out->size < size) {
