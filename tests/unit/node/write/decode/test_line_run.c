@@ -91,7 +91,7 @@ static uint32_t count_taken(const char *text)
     uint32_t number = 0;
 
     rig_open(0, 0, true);
-    rig_send_lines(line);
+    rig_send_pieces(line, decode_lines_begin);
     cr_assert_eq(decode_lines_begin(ingest_of(&rig.worker), &options, rig_done, &rig, &request),
                  ERR_OK);
     decode_lines_parser(request, &options, &parser);
