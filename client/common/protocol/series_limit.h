@@ -5,8 +5,7 @@
  * already, and how many of the others were within the limits. The sender removes the rows of the
  * series that did not fit, reports exactly those as rejected, and sends the rest again under the
  * same sequence number. If only one database or one group of series (storage/base/quota.h) is full,
- * the new series of the others stay in the block. Only the shard decides what is new; a sender
- * keeps no state about limits.
+ * the new series of the others stay in the block. Only the shard decides what is new.
  *
  * Thread   Any.
  */

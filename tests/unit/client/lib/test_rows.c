@@ -390,6 +390,24 @@ Test(rows, of_a_busy_caller_leave_together_and_a_lone_one_at_once_afterward)
 }
 
 /* A new site has given ID 0 to another series, while a batch with the old ID 0 was collected. */
+Test(rows, that_wait_for_a_result_leave_when_the_holder_of_the_lock_releases_it)
+{
+    struct line_field field = {.name = {"v", 1}, .type = FIELD_INT};
+    struct writer writer;
+
+    writer_init(&writer, 100);
+    rows_send_in_waves(writer.rows);
+    rows_set_locked(writer.rows, true);
+    rows_lock(writer.rows);
+    cr_assert_eq(put(&writer, true, 0, &field, 1), ERR_OK);
+    cr_assert_eq(put(&writer, true, 0, &field, 1), ERR_OK);
+    rows_completed(writer.rows, names_series_at(writer.names, 0)->shard, 1);
+    cr_assert_eq(writer.batches.count, 1);
+    rows_unlock(writer.rows);
+    cr_assert_eq(writer.batches.count, 2);
+    writer_fini(&writer);
+}
+
 Test(rows, a_batch_has_the_ids_of_one_generation)
 {
     struct line_field field = {.name = {"v", 1}, .type = FIELD_INT};
