@@ -104,8 +104,8 @@ static size_t text_size_of(const struct rewrite_page *page, uint32_t row)
 static uint32_t choose_piece(struct page_writer *writer, uint32_t first, uint32_t end)
 {
     const struct rewrite_page *page = writer->page;
-    uint32_t room = writer->rows_max - block_builder_rows(writer->builder);
-    uint32_t count = min_u32(min_u32(end - first, room), writer->piece_rows_max), at = 0;
+    uint32_t space = writer->rows_max - block_builder_rows(writer->builder);
+    uint32_t count = min_u32(min_u32(end - first, space), writer->piece_rows_max), at = 0;
     uint8_t cells[PIECE_ROWS] = {0};
     bool has_texts = false;
     size_t text_size = 0;
