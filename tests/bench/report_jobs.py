@@ -35,7 +35,7 @@ JOBS = {
     "sparse-export-new": Job("Sparse `export` of new rows", NARROW),
     "sparse-export": Job("Sparse `export`", NARROW),
     "sparse-tail": Job("Sparse `tail --all`", NARROW),
-    "sparse-parquet": Job("Sparse export to Parquet", NARROW),
+    "sparse-parquet": Job("Sparse export to Parquet, with Python's start", NARROW),
     "alarms": Job("Evaluating 1,000 alarms once", "Prometheus's rules"),
 }
 

@@ -39,12 +39,15 @@ def readings_in_lines(file: pathlib.Path) -> Iterator[Reading]:
 
 
 def readings_in_parquet(folder: pathlib.Path) -> Iterator[Reading]:
-    for file in (folder / TABLE).rglob("*.parquet"):
-        rows = pyarrow.parquet.ParquetFile(file).read(use_threads=False)
-        keys = {name: rows[name].to_pylist() for name in ("device", "time_ns", "name") if name in rows.column_names}
-        for name in set(rows.column_names) - {"time", *keys}:
-            present = pyarrow.compute.indices_nonzero(rows[name].is_valid())
-            for at, value in zip(present.to_pylist(), rows[name].take(present).to_pylist()):
+    """All columns at once would take gigabytes."""
+    for file in map(pyarrow.parquet.ParquetFile, (folder / TABLE).rglob("*.parquet")):
+        numbers = {name: at for at, name in enumerate(file.schema_arrow.names) if name != "time"}
+        keys = {name: file.reader.read_column(numbers.pop(name)).to_pylist()
+                for name in ("device", "time_ns", "name") if name in numbers}
+        for name, number in numbers.items():
+            column = file.reader.read_column(number)
+            present = pyarrow.compute.indices_nonzero(column.is_valid())
+            for at, value in zip(present.to_pylist(), column.take(present).to_pylist()):
                 yield Reading(keys["device"][at], keys["time_ns"][at] // 10**6,
                               keys["name"][at] if "name" in keys else name, value)
 
