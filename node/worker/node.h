@@ -151,7 +151,6 @@ struct node {
     atomic_bool absent[NODE_GROUPS_MAX];
     _Atomic uint64_t *leaders; /* Owned, by group: the server that leads it; 0: unknown. */
     atomic_bool *takes_writes; /* Owned, by group: this node leads it, and has applied its log. */
-    _Atomic uint64_t points_per_s; /* Values applied during the last second. Worker 0 writes it. */
     /* Bytes of rows that are not answered. Limited by limits.inflight_bytes. */
     _Atomic uint64_t inflight_bytes;
     struct throughput_backlog backlog;
