@@ -82,7 +82,7 @@ Test(cpu_pace, work_keeps_two_fifths_beside_writers_that_never_catch_up)
     cr_assert(percent >= 40 && percent <= 43, "%d%%", (int)percent);
 }
 
-Test(cpu_pace, work_keeps_the_cpu_time_that_it_asks_for)
+Test(cpu_pace, work_keeps_its_least_cpu_time)
 {
     struct site site = {.due = 9000, .beside = 700, .alone = 2000, .least_cpu_ms = 175};
     uint64_t percent = simulate(site, 0).worked_percent;
