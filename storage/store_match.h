@@ -4,8 +4,8 @@
  * Every query goes to all shards, but a panel of one sensor finds its series in only one of them.
  * The others can respond at once, without a snapshot and without opening a segment.
  *
- * LIMITS   The search waits for no lock and reads only the catalog, as the admission of writes does.
- *          It gives up where it would take more than about 0.1 ms.
+ * LIMITS   The search waits for no lock and reads only the catalog, as the admission of writes
+ *          does. It gives up where it would take more than about 0.1 ms.
  * Thread   The worker's.
  */
 #ifndef STORAGE_STORE_MATCH_H

@@ -448,7 +448,7 @@ Test(rows, a_batch_has_the_ids_of_one_generation)
 
 enum { TIMES = 8, SOME_SERIES = 30 };
 
-/* Check that rows of one series and time come in the order of their numbers. Returns their count. */
+/* Check that rows of one series and time come in the order of their numbers, and count them. */
 static uint32_t take_in_order(struct writer *writer, uint64_t last[SOME_SERIES][TIMES],
                               uint32_t *suspects)
 {
