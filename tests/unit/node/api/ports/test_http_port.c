@@ -9,6 +9,7 @@
 #include "node/api/http/http_server.h"
 #include "node/api/ports/ports.h"
 #include "node/api/status/status.h"
+#include "node/write/decode/decode_blocks.h"
 #include "node/write/decode/decode_lines.h"
 #include "node/write/decode/decode_rows.h"
 #include "node/write/decode/decode_samples.h"
@@ -97,6 +98,12 @@ enum err decode_lines_begin(struct ingest *ingest, const struct ingest_options *
     (void)ctx;
     (void)ret_request;
     return did('?');
+}
+
+enum err decode_blocks_begin(struct ingest *ingest, const struct ingest_options *options,
+                             ingest_done_cb done, void *ctx, struct ingest_request **ret_request)
+{
+    return decode_lines_begin(ingest, options, done, ctx, ret_request);
 }
 
 enum err decode_samples_begin(struct ingest *ingest, const struct ingest_options *options,
