@@ -42,7 +42,7 @@ enum { EXIT_USAGE = 2, EXIT_RESTART = 3, EXIT_NEVER = 4, SETS_MAX = 64 };
 extern const char *malloc_conf;
 const char *malloc_conf = "background_thread:true,max_background_threads:1,thp:never";
 
-HUGE_SUSPEND_AT_START;
+static void (*suspend_huge_pages)(void) HUGE_AT_START = huge_suspend;
 
 static const char usage[] =
     "millraced " MILLRACE_VERSION_TEXT ": run one node of a Millrace site\n"

@@ -132,7 +132,7 @@ static void reserve_standard_streams(void)
     }
 }
 
-HUGE_SUSPEND_AT_START;
+static void (*suspend_huge_pages)(void) HUGE_AT_START = huge_suspend;
 
 int main(int argc, char **argv)
 {

@@ -226,7 +226,7 @@ static int report_good(const char *path)
     return EXIT_SUCCESS;
 }
 
-HUGE_SUSPEND_AT_START;
+static void (*suspend_huge_pages)(void) HUGE_AT_START = huge_suspend;
 
 int main(int argc, char **argv)
 {

@@ -8,7 +8,7 @@
  * Many kernels also give huge pages to memory that has not requested them. The first byte that is
  * touched then takes 2 MiB, and the kernel fills the holes that free() has left. To prevent that:
  *
- *     each program             has HUGE_SUSPEND_AT_START
+ *     each program             calls huge_suspend() with HUGE_AT_START
  *     programs with jemalloc   also put "thp:never" into malloc_conf
  *     the library              calls huge_avoid() for large blocks that may stay nearly empty
  *     each thread              calls thread_begin(), for its stack
@@ -34,11 +34,9 @@ void huge_avoid(void *bytes, size_t size);
  * by then never does. A library must not call this. */
 void huge_suspend(void);
 
-/** For the file with main(). It calls huge_suspend() even before jemalloc touches its variables and
- * starts its thread. */
-#define HUGE_SUSPEND_AT_START \
-    __attribute__((used, section(".preinit_array"))) void (*huge_start)(void) = huge_suspend
-extern void (*huge_start)(void);
+/** For a static pointer to huge_suspend() in the file with main(). It is then called even before
+ * jemalloc touches its variables and starts its thread. */
+#define HUGE_AT_START __attribute__((used, section(".preinit_array")))
 
 /** Undo huge_suspend(), which a program that is executed would inherit. Safe after fork(). */
 void huge_resume(void);
