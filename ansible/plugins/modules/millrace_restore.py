@@ -131,6 +131,7 @@ START_SECONDS_MAX = 1800
 STOP_SECONDS_MAX = 300
 SOCKET = "/run/millrace/admin.sock"
 LISTED_SECONDS_MAX = 10
+SEARCH_SECONDS = 1  # How often a node searches for problems.
 
 
 class Refusal(Exception):
@@ -492,10 +493,13 @@ def running_id(status: dict[str, Any]) -> str:
 
 
 def identify(socket: str = SOCKET) -> str:
-    """A site keeps its ID in a restore. Without a node that is ready, it may not know yet that it is a copy."""
+    """A site keeps its ID in a restore. A copy lists itself as one only at a node's first search for problems after
+    that node has become ready."""
+    if not any(node["ready"] for node in site_status(socket).get("nodes", [])):
+        return ""
+    time.sleep(2 * SEARCH_SECONDS)
     status = site_status(socket)
-    is_ready = any(node["ready"] for node in status.get("nodes", []))
-    return running_id(status) if is_ready and not unconfirmed(status) else ""
+    return running_id(status) if status.get("nodes") and not unconfirmed(status) else ""
 
 
 def confirm(original: list[str], socket: str = SOCKET) -> list[str]:
