@@ -121,8 +121,7 @@ Test(http_transfer, an_incomplete_or_oversized_response_is_an_error)
     cr_assert_str_eq(seen.body, "12345678");
 }
 
-static atomic_uint lookups;
-static atomic_bool is_silent;
+static atomic_uint lookups, released; /* How many have begun, and how many of those may end. */
 
 /* Every name leads to loopback. */
 int getaddrinfo(const char *name, const char *service, const struct addrinfo *req,
@@ -133,8 +132,7 @@ int getaddrinfo(const char *name, const char *service, const struct addrinfo *re
 
     (void)name;
     memcpy(&real, &symbol, sizeof real);
-    lookups++;
-    while (is_silent)
+    for (unsigned number = ++lookups; number > released;)
         (void)usleep(1000);
     return real("127.0.0.1", service, req, pai);
 }
@@ -147,20 +145,17 @@ Test(http_transfer, a_late_lookup_is_named_and_serves_a_later_transfer, .timeout
     struct http_transfer_pool *pool;
     struct http_transfer *transfer;
 
-    is_silent = true;
     cr_assert_eq(http_transfer_pool_new(1, &pool), ERR_OK);
-    cr_assert_eq(http_transfer_start(pool, &request, &transfer), ERR_OK);
-    while (!seen.is_done || lookups < 2)
-        http_transfer_run(pool, 10);
-    cr_assert(strstr(seen.result.detail, "during the DNS lookup"), "%s", seen.result.detail);
-    do { /* Each new lookup hangs, so only the cache can lead to the closed port. */
-        is_silent = seen.is_done = false;
-        http_transfer_run(pool, 10);
-        is_silent = true;
+    /* A transfer's own lookup hangs, so only the cache can lead to the closed port. */
+    for (bool is_first = true; strstr(seen.result.detail, "refused") == NULL; is_first = false) {
+        seen.is_done = false;
         cr_assert_eq(http_transfer_start(pool, &request, &transfer), ERR_OK);
         while (!seen.is_done)
             http_transfer_run(pool, 10);
-    } while (strstr(seen.result.detail, "refused") == NULL);
-    is_silent = false;
+        cr_assert(!is_first || strstr(seen.result.detail, "during the DNS lookup"), "%s",
+                  seen.result.detail);
+        released = lookups;
+    }
+    released = UINT32_MAX;
     http_transfer_pool_free(pool);
 }
