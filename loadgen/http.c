@@ -181,9 +181,7 @@ static uint32_t await_rows(struct run_writer *writer, uint64_t row)
     const struct plan *plan = &writer->run->plan;
     uint64_t left = workload_rows(&writer->run->workload, writer->number) - row;
     uint32_t most = left < plan->batch ? (uint32_t)left : plan->batch, rows = 1;
-    /* Waiting for a full request would hold back the end of a burst, and make a search find that
-     * lower rates are slower. */
-    bool full = plan->workload != WORKLOAD_BURSTS && plan->p99_ms == 0;
+    bool full = plan->rate == 0 || plan_awaits_batches(plan);
 
     if (most == 0 || !run_pace(writer, full ? row + most - 1 : row))
         return 0;

@@ -57,6 +57,7 @@ static const char usage_sizes[] =
     "  --metrics N                 metrics: number of tables       [50]\n"
     "                              sparse: fields per series       [500]\n"
     "  --batch N                   rows per request                [10000]\n"
+    "                              HTTP with --rate: at most those of 0.1 s by default\n"
     "                              messages: maximum per write     [1]\n"
     "  --connections N             up to 256 (messages: 100000)    [2]\n"
     "  --in-flight N               messages in flight per connection    [same as --batch]\n"
@@ -382,12 +383,23 @@ static int finish_threads(struct plan *plan)
     return -1;
 }
 
+/* At a low rate, `rows` would take longer than the run to become due. */
+static uint32_t default_batch(const struct plan *plan, uint32_t rows)
+{
+    uint64_t in_tenth = max_u64(plan->rate / plan->connections / 10, 1);
+
+    return plan_awaits_batches(plan) ? (uint32_t)min_u64(rows, in_tenth) : rows;
+}
+
 static int finish_requests(struct plan *plan)
 {
     if (plan->in_flight != 0)
         return wrong("in-flight", "N", "requires --protocol messages, mqtt or library-messages");
     if (plan->batch == 0)
-        plan->batch = plan->workload == WORKLOAD_SINGLE ? 1 : 10000;
+        plan->batch = plan->workload == WORKLOAD_SINGLE ? 1 : default_batch(plan, 10000);
+    if (plan_awaits_batches(plan) && (double)(plan->batch - 1) * plan->connections >=
+                                         (double)plan->rate * (plan->warmup_s + plan->duration_s))
+        return wrong("batch", "N", "is more than a connection gets at this --rate and --duration");
     return finish_threads(plan);
 }
 
@@ -441,7 +453,8 @@ static int finish_metrics(struct plan *plan)
     plan->series = max_u32(plan->series != 0 ? plan->series : SERIES_DEFAULT, plan->connections);
     if (plan->metrics > plan->series)
         return wrong("metrics", "N", "at most as many as --series");
-    plan->batch = min_u32(plan->batch != 0 ? plan->batch : 2000, plan->series / plan->connections);
+    plan->batch = min_u32(plan->batch != 0 ? plan->batch : default_batch(plan, 2000),
+                          plan->series / plan->connections);
     return -1;
 }
 

@@ -109,6 +109,15 @@ static inline bool plan_uses_library(const struct plan *plan)
     return plan->protocol == PLAN_NATIVE || plan->protocol == PLAN_LIBRARY_MESSAGES;
 }
 
+/** Whether each request over HTTP waits until --rate has filled it. That would hold back the end of
+ * a burst, and make a search find that lower rates are slower. A replay has its own limit. */
+static inline bool plan_awaits_batches(const struct plan *plan)
+{
+    return (plan->protocol == PLAN_HTTP || plan->protocol == PLAN_REMOTE_WRITE) && plan->rate > 0 &&
+           plan->workload != WORKLOAD_BURSTS && plan->workload != WORKLOAD_REPLAY &&
+           plan->p99_ms == 0;
+}
+
 /** Whether each connection is a device with its own series, clock and schedule. */
 static inline bool plan_is_independent(enum plan_workload workload)
 {

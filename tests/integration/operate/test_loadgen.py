@@ -59,7 +59,7 @@ def test_each_metric_is_a_table_and_is_verified(site, protocol):
 
 @pytest.mark.parametrize("workload, shared", [("sparse", False), ("sparse-shared", True)])
 def test_sparse_rows_are_verified(site, workload, shared):
-    result = site.load("--workload", workload, "--protocol", "http", "--batch", "100", "--rate", "2000",
+    result = site.load("--workload", workload, "--protocol", "http", "--rate", "2000",
                        "--duration", "0.5", "--db", workload, "--verify", "--json", "-").summary()
     assert result["errors"] == {} and 3 * result["verify"]["read"] == result["acknowledged_points"] > 0
     values = [(int(device), int(field)) for line in site.run("export", "--db", workload).stdout.splitlines()

@@ -61,6 +61,27 @@ Test(plan, needs_no_options)
     cr_assert_null(plan.json);
 }
 
+Test(plan, lets_a_low_rate_fill_its_requests)
+{
+    static const struct {
+        const char *line;
+        uint32_t batch;
+    } cases[] = {{"--protocol http --rate 1", 1},
+                 {"--protocol http --rate 4000 --connections 4", 100},
+                 {"--protocol remote-write --workload metrics --rate 2000", 100},
+                 {"--protocol http --rate 1000000", 10000},
+                 {"--protocol http --rate 100 --batch 500", 500},
+                 {"--protocol http --rate 100 --workload bursts", 10000},
+                 {"--protocol http --rate 100 --find-max 5", 10000},
+                 {"--protocol native --rate 100", 10000}};
+
+    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+        cr_assert_eq(parse(cases[i].line), -1, "%s", cases[i].line);
+        cr_assert_eq(plan.batch, cases[i].batch, "%s", cases[i].line);
+    }
+    cr_assert_eq(parse("--protocol http --rate 100 --batch 501"), USAGE);
+}
+
 Test(plan, takes_the_nodes_from_the_environment_unless_they_are_given)
 {
     (void)setenv("MILLRACE_NODE", "a:1,b:2", 1);
