@@ -137,7 +137,7 @@ def test_plant_dashboard(browser, node, plant):
 @pytest.mark.sweep
 def test_misleading_values(browser, node, plant):
     node.write("/write?db=mill", "odd small=-0.04,large=9007199254740993i")
-    filled = f"SELECT last(level) FROM silo WHERE flour = 'rye' AND {IN_RANGE} GROUP BY time($interval) fill"
+    filled = f"SELECT last(level) FROM silo WHERE flour = 'rye' AND {IN_RANGE} GROUP BY time(10s) fill"
     store(node, "odd", {"panels": [
         value("held", "", "", query=filled + "(previous)"), value("constant", "", "", query=filled + "(0)"),
         value("small", "odd", "small", decimals=1), value("large", "odd", "large")]})

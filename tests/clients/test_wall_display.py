@@ -10,7 +10,7 @@ from typing import Any
 
 import pytest
 
-from harness import SEED, Node, must, wait_until
+from harness import BIN, SEED, Node, must, releases, wait_until
 from harness.history import KINDS, Past
 from harness.webhooks import put
 from .browser import Browser
@@ -147,6 +147,60 @@ def test_a_display_follows_a_site_that_uses_the_version_of_its_dashboard_again(m
     set_offline(False)
     browser.see("#board-title", "solar")
     browser.see(".panel:not(.stale, .loading) .tile data", "102")
+
+
+# What a passer-by sees: the release that the page was loaded from, and for each panel its state and its text.
+WALL = """[document.getElementById('latest') ? 'new' : 'old', [...document.querySelectorAll('.panel')].map(panel => [
+    ['stale', 'failed', 'loading'].find(name => panel.classList.contains(name)) ?? 'current',
+    panel.querySelector('.tile data, .states')?.textContent, panel.querySelector('.error').textContent])]"""
+
+
+@pytest.mark.parametrize("turn", [0, 2])
+def test_a_display_follows_a_rolling_upgrade(make_cluster, browser, turn):
+    """Its node is the first or the last to be upgraded. Nobody touches it, so each value arrives by its own refresh."""
+    site = make_cluster(shards=2, workers=1, programs=releases.programs(releases.PREVIOUS)).start()
+    own, now, written = site.nodes[turn], int(time.time()), [100]
+    own.write("/write?db=mill&precision=s", "".join(
+        f'press,machine=press-{n} kw=100,state="{"FAULT" if 600 < age < 720 else "RUN"}" {now - age}\n'
+        for n in range(1, 6) for age in range(10, 3600, 10)))
+    store(own, "hall", {"refresh": "2s", "panels": [
+        value("Power", "", "", query="SELECT last(kw) FROM press WHERE machine = 'press-1' AND time < $to"),
+        chart("State", "", "",
+              query=f"SELECT last(state) FROM press WHERE {IN_RANGE} GROUP BY time($interval), * fill(none)"),
+        chart("Power", "press", "kw")]})
+    browser.open(own, "/#dashboard=hall&wall=1")
+
+    def shows_new_value(page: str, may_refuse: bool = False) -> None:
+        written.append(written[-1] + 1)
+        next(node for node in site.nodes if node.is_up()).write(
+            "/write?db=mill", f"press,machine=press-1 kw={written[-1]} {time.time_ns()}")
+
+        def is_shown() -> bool:
+            release, panels = browser.value(WALL)
+            if len(panels) < 3 or any(state == "loading" for state, *_ in panels):
+                return False
+            (state, figure, _), (bands, states, _), _ = panels
+            assert state != "current" or int(figure) in written[-2:], panels
+            assert bands != "current" or "FAULT" in states and "RUN" in states, panels
+            return release == page and (state, figure) == ("current", str(written[-1])) and all(
+                state == "current" or may_refuse and error for state, _, error in panels)
+
+        wait_until(is_shown, lambda: browser.value(WALL))
+
+    shows_new_value("old")
+    for node in site.nodes:
+        assert node.stop() == 0
+        if node is own:
+            browser.see("#stale", "This dashboard is stale")
+        else:
+            shows_new_value("new" if own.bin == BIN else "old", may_refuse=True)
+        node.bin = BIN
+        node.start()
+        site.wait_ready()
+        shows_new_value("new" if own.bin == BIN else "old", may_refuse=True)
+        browser.screenshot(f"upgrade-{turn}-{node.number}")
+    site.finalize()
+    shows_new_value("new")
 
 
 # Refreshes once. Returns how many panels do not look current, and the numbers in the others.

@@ -455,7 +455,7 @@ def test_tokens(trusting_browser, pki, make_cluster):
         browser.press(wrong, browser.keys.ENTER)
         browser.see("#trouble", said)
     browser.shoot("token-refused", "dark", 360)
-    browser.press(token["reader"], browser.keys.ENTER)
+    browser.press(f' {token["reader"]}\u00a0', browser.keys.ENTER)
     browser.see(LEGEND, "press")
     assert token["reader"] not in browser.value("JSON.stringify([performance.getEntries(), localStorage, location])")
     output_of(BIN / "millrace", "config", "put", "rules/other.yml", rules, *socket)

@@ -31,7 +31,7 @@ const dashboardsView = {
   async open() {
     try {
       const {dashboards} = await readDashboards();
-      put('dashboard-list', ...dashboards.sort((a, b) => titleOf(a).localeCompare(titleOf(b))).map(one =>
+      put('dashboard-list', ...dashboards.sort((a, b) => compareNames(titleOf(a), titleOf(b))).map(one =>
         make('a', {class: 'card', href: addressFrom({dashboard: one.name})}, make('h2', {}, titleOf(one)),
           make('span', {}, `${plural(one.dashboard.panels?.length ?? 0, 'panel')} · ${one.name}`))));
       $('no-dashboards').hidden = dashboards.length > 0;
@@ -69,10 +69,14 @@ function showControls() {
   put('board-title', board.content?.title || board.name);
   const focused = [...$('variables').elements].indexOf(document.activeElement);
   put('variables', ...boardVariables().map(variable => {
-    const choice = choiceOf(variable), values = new Set([...board.values?.get(variable.name) ?? [], choice]);
+    const choice = choiceOf(variable), found = board.values?.get(variable.name) ?? [];
+    const values = new Set([...found.slice(0, NAMES_MAX), choice]);
+    // Without a choice, a panel that was made for one machine shows only that.
+    const isAll = board.panels.every(({definition}) => !ownValuesOf(definition, variable).length);
     const onchange = ({target}) => navigate({['var.' + variable.name]: target.value});
-    return make('label', {}, variable.tag, make('select', {onchange}, new Option('All', ''),
-      ...[...values].filter(Boolean).map(value => new Option(value, value, false, value == choice))));
+    return make('label', {}, variable.tag, make('select', {onchange}, new Option(isAll ? 'All' : 'Default', ''),
+      ...[...values].filter(Boolean).map(value => new Option(value, value, false, value == choice))),
+    found.length > NAMES_MAX ? note(`Only ${NAMES_MAX} of its values are listed.`) : '');
   }));
   $('variables').elements[focused]?.focus();
 }
@@ -133,8 +137,8 @@ async function loadVariables(own, signal) {
   if (isWall() || since(own.valuesAt) < VARIABLES_AGE_MAX_MS) return;
   const values = new Map();
   for (const variable of boardVariables()) {
-    values.set(variable.name, await within(DOCUMENT_TIMEOUT_MS, signal, signal => valuesOfVariable(variable, signal))
-      .catch(() => own.values?.get(variable.name)));
+    values.set(variable.name,
+      await valuesOfVariable(variable, own.content).catch(() => own.values?.get(variable.name)));
   }
   if (signal.aborted) return;
   const isKnown = isSame([...values], [...own.values ?? []]);
@@ -148,7 +152,7 @@ async function loadPanels(own, signal) {
   if (signal.aborted || (own.clockTrouble = trouble)) return;
   const range = boardRange(), view = {key: boardKey(), range, span: spanOf(range), at: moment(), time: now(),
     values: Object.fromEntries(boardVariables().map(variable => [variable.name, regexOf(choiceOf(variable))])),
-    chosen: boardVariables().filter(choiceOf)};
+    chosen: boardVariables().filter(choiceOf).map(variable => ({...variable, value: choiceOf(variable)}))};
   // The oldest goes first, so that refreshes which are cut short still reach every panel.
   const queue = [...own.panels].sort((a, b) => (a.time ?? 0) - (b.time ?? 0));
   await Promise.all(Array.from({length: PANELS_AT_ONCE}, async () => {

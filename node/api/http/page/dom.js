@@ -5,6 +5,8 @@ const put = (id, ...children) => $(id).replaceChildren(...children);
 const isNumber = cell => typeof cell == 'number' || typeof cell == 'bigint';
 const iso = ms => new Date(ms).toISOString();
 const isSame = (a, b) => JSON.stringify(a) == JSON.stringify(b);
+// Numbers count as numbers, so press-2 comes before press-10.
+const compareNames = new Intl.Collator('en', {numeric: true}).compare;
 
 function groupsOf(items, keyOf) {
   const groups = new Map();

@@ -2,6 +2,9 @@
 //
 // A change is applied to the newest document, and saved on condition that this is still the newest. So changes to
 // different panels merge. If someone else has changed the same panel or setting, nothing is saved.
+//
+// A save whose response is lost may have taken effect. So each dialog keeps what it has `sent`, and takes that for its
+// own work when the user saves again.
 
 const CONFLICT = 'Nothing was saved, because someone else has changed this in the meantime.', SAVE_ATTEMPTS = 3;
 
@@ -29,11 +32,13 @@ async function changeDashboard(name, change, fresh) {
   throw Error(CONFLICT);
 }
 
-// `change` gets the panels, and the place of the one that still has this definition.
-const changePanel = (name, definition, change) => changeDashboard(name, ({panels}) => {
-  const at = panels.findIndex(panel => isSame(panel, definition));
+const placeOf = (panels = [], definitions) => panels.findIndex(panel => definitions.some(one => isSame(panel, one)));
+
+// `change` gets the panels, and the place of the one that has one of these definitions.
+const changePanel = (name, definitions, change) => changeDashboard(name, async ({panels}) => {
+  const at = placeOf(panels, definitions);
   if (at < 0) throw Error(CONFLICT);
-  change(panels, at);
+  await change(panels, at);
 });
 
 // The dialog stays open after an error, so that nothing that was typed is lost. While it saves, the user may close it
@@ -75,12 +80,13 @@ function showPanel(definition) {
   showPanelKind();
 }
 
-function readPanel(others) {
+async function readPanel(others) {
   const text = key => panelForm[key].value.trim(), number = key => text(key) && +text(key);
   const isValue = text('kind') == 'value';
-  return withoutEmpty({...others, kind: text('kind'), title: text('title'), query: text('query'), unit: text('unit'),
-    width: number('width'), decimals: isValue ? number('decimals') : '',
+  const panel = withoutEmpty({...others, kind: text('kind'), title: text('title'), query: text('query'),
+    unit: text('unit'), width: number('width'), decimals: isValue ? number('decimals') : '',
     stale_after: isValue ? text('stale_after') : ''});
+  return {...panel, query: await within(PANEL_TIMEOUT_MS, undefined, signal => fittingQuery(panel, signal))};
 }
 
 // A title in another alphabet leaves nothing for the name.
@@ -117,14 +123,18 @@ async function offerPanel({q, language, db, policy, range}, {queries, ...default
   $('target').hidden = false;
   showTarget();
   put('panel-heading', 'Add to dashboard');
+  const sent = [];
+  let newName;
   openDialog('panel-dialog', async () => {
-    const title = panelForm.heading.value.trim(), isNew = !panelForm.target.value;
-    const name = !isNew ? panelForm.target.value
-      : nameFor(title, (await readDashboards()).dashboards.map(one => one.name), 'dashboard');
+    const title = panelForm.heading.value.trim(), all = (await readDashboards()).dashboards;
+    const isMade = all.some(one => one.name == newName && placeOf(one.dashboard.panels, sent) >= 0);
+    const isNew = !panelForm.target.value && !isMade;
+    if (isNew) newName = nameFor(title, all.map(one => one.name), 'dashboard');
+    const name = panelForm.target.value || newName;
     await changeDashboard(name, async ({panels, variables = []}) => {
-      const panel = readPanel({db, policy, language});
+      const panel = await readPanel({db, policy, language}), at = placeOf(panels, sent);
       await addFilters(panel, variables);
-      panels.push(panel);
+      sent.push(panels[at < 0 ? panels.length : at] = panel);
     }, isNew && {title, range: !range.last || lengthOf(range.last) < HOUR ? '1h' : range.last});
     sessionStorage.dashboard = name;
     location.hash = addressFrom({dashboard: name, ...!range.last && entriesOfRange(range)});
@@ -132,16 +142,17 @@ async function offerPanel({q, language, db, policy, range}, {queries, ...default
 }
 
 function editPanel(definition) {
-  const {name} = board;
+  const {name} = board, sent = [];
   showPanel(definition);
   $('kinds').onchange = showPanelKind;
   $('target').hidden = panelForm.heading.disabled = true;
   put('panel-heading', 'Edit panel');
-  openDialog('panel-dialog', () => changePanel(name, definition, (panels, at) => panels[at] = readPanel(definition)));
+  openDialog('panel-dialog', () => changePanel(name, [definition, ...sent],
+    async (panels, at) => sent.push(panels[at] = await readPanel(definition))));
 }
 
 function toolsFor(definition) {
-  const apply = change => changePanel(board.name, definition, change).then(() => '', error => error.message)
+  const apply = change => changePanel(board.name, [definition], change).then(() => '', error => error.message)
     .then(message => {
       put('edit-error', message);
       if (board) refreshBoard();
@@ -185,11 +196,13 @@ async function editSettings() {
   put('filters', ...!choices.size ? [note('No panel has a tag to filter by.')] : [...choices.keys()].map(tag =>
     make('label', {class: 'check'}, make('input',
       {type: 'checkbox', value: tag, ...content.variables?.some(one => one.tag == tag) && {checked: ''}}), tag)));
+  const sent = [];
   const error = openDialog('settings-dialog', async () => {
-    await changeDashboard(name, newest => {
-      if (!isSame(settingsOf(newest), settingsOf(content))) throw Error(CONFLICT);
+    await changeDashboard(name, async newest => {
+      if (![content, ...sent].some(one => isSame(settingsOf(newest), settingsOf(one)))) throw Error(CONFLICT);
       Object.assign(newest, {title: form.title.value.trim(), range: form.range.value, refresh: form.refresh.value});
-      return applyFilters(newest, [...$('filters').querySelectorAll(':checked')].map(box => box.value), choices);
+      await applyFilters(newest, [...$('filters').querySelectorAll(':checked')].map(box => box.value), choices);
+      sent.push(newest);
     });
     navigate({last: '', from: '', to: '', refresh: ''});
   });

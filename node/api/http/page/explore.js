@@ -2,9 +2,13 @@
 //
 // The state is {q, language, db, policy, range, refresh}. One task runs at a time; a new one cancels it.
 
-const CELLS_SHOWN = 200000;
+const CELLS_SHOWN = 200000, SCHEMA_AGE_MAX_MS = 5000;
 
 let running, refreshTimer;
+// The last check for new names: {controller, at}.
+let schemaWatch;
+// Brings the ages of the latest values up to date, if any are shown.
+let showLatestAges;
 // The state that ran last, with the span that its range covered, and the choice that its query amounts to, if any.
 let shown;
 // The last query that the tree has suggested, with the panels that it can become.
@@ -43,6 +47,7 @@ async function warnOfMixedRows(result, state) {
 
 function start(task, {keepsResult} = {}) {
   running?.abort();
+  schemaWatch?.controller.abort();
   clearTimeout(refreshTimer);
   const own = running = new AbortController();
   put('took', 'Running…');
@@ -73,9 +78,34 @@ function publish(state) {
     history[shown && location.hash ? 'pushState' : 'replaceState'](null, '', address);
 }
 
+// ---- The latest values ----
+
+// A chart has only the means of its windows. So a choice of a few series by their tags also gets their latest values:
+// those of all fields if they fit on the screen, and otherwise those of the chosen ones.
+async function latestOf(choice, {db, policy}, signal) {
+  if (!choice?.tags.size) return [];
+  const source = {db, policy, signal}, {table, tags} = choice;
+  const from = (...more) => fromClause(table, [...conditionsOf(tags), ...more]);
+  const [series, all] = await Promise.all(
+    [cachedIn(source, namesOf, `SHOW SERIES ${from()} LIMIT ${READINGS_MAX + 1}`), fieldsOf(table, source)]);
+  const fields = [all.map(([name]) => name), choice.fields].find(({length}) => length * series.length <= READINGS_MAX);
+  if (!fields?.length) return [];
+  const q = `SELECT ${fields.map(field => `last(${quote(field)})`).join(', ')} ${from('time < $to')} GROUP BY *`;
+  const span = spanOf({last: '1h'}), run = text => execute(source, {q: text, language: 'influxql'}, span, CELLS_SHOWN);
+  return (await markedReadings(run, source, q, span, influxqlSelection(q))).readings;
+}
+
+// Nothing says how often these fields change, so none is called stale.
+function showLatest(readings, choice) {
+  const {box, showAges} = readings.length ? tilesOf(readings, {stale_after: ''}, true, () => {}) : {};
+  showLatestAges = showAges;
+  put('latest', ...box ? [make('h3', {}, `Latest values of ${[...choice.tags.values()].flat().join(', ')}`), box] : []);
+}
+
 // ---- Tasks ----
 
 function showResults(results, span) {
+  if (!results.length) showLatest([]);
   const {state} = shown ?? {};
   resultCharts.splice(0).forEach(chart => chart.destroy());
   putScrolled('result', ...results.flatMap(result => elementsOf(result, lines => {
@@ -114,7 +144,9 @@ async function show(state, signal) {
     ? warnOfMixedRows(result, state).catch(() => {}) : explainEmpty(result, state, span, signal)));
   for (const result of results) await findLines(result, state, span, signal);
   results.forEach(dropFreeText);
+  const latest = await latestOf(choice, state, signal).catch(error => void results[0].messages.push(error.message));
   signal.throwIfAborted();
+  showLatest(latest ?? [], choice);
   showChosen((own.choice = choice) ?? choiceIn(chosen.table));
   showResults(results, usesRange(state) && state.language != 'instant' ? span : undefined);
   if (!usesRange(state) && /^\s*SELECT/i.test(state.q))
@@ -150,14 +182,15 @@ async function suggest(choice, signal, {isTick, isLeaf} = {}) {
   if (found.range && !isTick) showRange(found.range);
   await run(signal);
   // On a phone, the tree is above the chart. A click on a table only opens it, so the tree then stays in view.
-  if (isLeaf && $('editor').offsetTop > $('schema').offsetTop) $('editor').scrollIntoView();
+  if (isLeaf && $('editor').offsetTop > $('schema').offsetTop) $(showLatestAges ? 'latest' : 'editor').scrollIntoView();
 }
 
 // Puts a state into the editor and runs it. Without a query, it suggests one for the first table.
-async function restore(state, signal) {
+// A `draft` is a text that stays in the editor in place of the query.
+async function restore(state, signal, draft) {
   const select = (id, value) =>
     $(id).selectedIndex = Math.max(0, [...$(id).options].findIndex(one => one.value == value));
-  $('q').value = state.q;
+  $('q').value = draft ?? state.q;
   select('language', state.language);
   select('refresh', state.refresh);
   showRange(state.range);
@@ -165,7 +198,7 @@ async function restore(state, signal) {
     await loadSchema(state, signal);
     showTables(choose);
   }
-  if (state.q) return show(readState(), signal).then(() => openTable(shown.choice?.table));
+  if (state.q) return show({...readState(), q: state.q}, signal).then(() => openTable(shown.choice?.table));
   if (tables.length) {
     openTable(tables[0]);
     return suggest(choiceIn(tables[0]), signal);
@@ -228,7 +261,21 @@ function copyLink() {
   navigator.clipboard?.writeText(location.href).then(() => put('took', 'Link copied'), () => {});
 }
 
-const openAddress = () => start(signal => restore(stateOf(addressEntries()), signal));
+// What is being typed outlasts a change of the zone or a visit to another view, after which the address has the query
+// that ran last.
+function openAddress() {
+  const state = stateOf(addressEntries());
+  start(signal => restore(state, signal, state.q == (shown?.state.q ?? '') && $('q').value || undefined));
+}
+
+// Databases, policies and tables appear as rows arrive. A failure is left to the header, which reports the link.
+async function watchSchema() {
+  const controller = new AbortController(), before = tables;
+  schemaWatch?.controller.abort();
+  schemaWatch = {controller, at: moment()};
+  await loadSchema({db: $('db').value || undefined, policy: $('policy').value}, controller.signal).catch(() => {});
+  if (!controller.signal.aborted && !isSame(tables, before)) showTables(choose, {keepsBranches: true});
+}
 
 const exploreView = {
   open() {
@@ -244,8 +291,12 @@ const exploreView = {
   },
   // An empty site is watched for its first rows.
   tick() {
+    showLatestAges?.();
     const isInUse = $('q').value || $('took').textContent || document.activeElement.matches('select, input');
+    const isWatched = tables.length || $('q').value;
     if (!tables.length && !isInUse) openAddress();
+    else if (isWatched && $('took').textContent != 'Running…' && since(schemaWatch?.at) > SCHEMA_AGE_MAX_MS)
+      watchSchema();
   },
 };
 

@@ -52,12 +52,15 @@ class Panel {
 
   // `view` is {key, range, span, values, chosen, at}: what the dashboard shows, and the moment of its span.
   async load(view, signal) {
-    const {db, policy, query, kind, language = 'influxql'} = this.definition;
+    const {db, policy, query, kind, title, language = 'influxql'} = withChoices(this.definition, view.chosen);
+    setText(this.link, title || 'Untitled');
     this.link.href = addressOf({db, policy, language, range: view.range,
       q: withVariables(query, language, view.values)});
     try {
-      const result = await within(PANEL_TIMEOUT_MS, signal,
-        signal => queryPanel(this.definition, view.span, view.values, signal));
+      const result = await within(PANEL_TIMEOUT_MS, signal, async signal => {
+        this.fitted ??= {...this.definition, query: await fittingQuery(this.definition, signal)};
+        return queryPanel(withChoices(this.fitted, view.chosen), view.span, view.values, signal);
+      });
       if (signal.aborted) return;
       // The first part of a result lacks its newest rows.
       if (result.isCut && kind != 'table') {

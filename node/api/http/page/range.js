@@ -34,7 +34,9 @@ function parseTime(text) {
   const [, date, time = '00:00', offset] =
     /^\s*(\d{4}-\d\d-\d\d)(?:[ T](\d\d:\d\d(?::\d\d(?:\.\d+)?)?))?\s*(Z|[+-]\d\d:\d\d)?\s*$/.exec(text) ?? [];
   const ms = date ? Date.parse(`${date}T${time}${offset ?? 'Z'}`) : NaN;
-  return !(Math.abs(ms) <= TIME_MAX) ? NaN : offset ? ms : fromWall(ms);
+  // Date.parse() takes February 31 for a day in March.
+  if (!(Math.abs(ms) <= TIME_MAX) || !iso(Date.parse(date)).startsWith(date)) return NaN;
+  return offset ? ms : fromWall(ms);
 }
 
 // The entries of an address for a range, and the reverse. An address without a valid range has none.

@@ -56,18 +56,26 @@ function listOfCondition(condition) {
   if (lists.every(Boolean)) return [unquoted(found[0][1]), lists.flat()];
 }
 
-function influxqlSelection(q) {
+// Returns the texts after SELECT, FROM and WHERE, if the query is one statement on one table.
+function clausesOf(q) {
   const [, list, from, where = ''] =
     CLAUSES.exec(outerSyntaxOf(syntaxOf(q)))?.indices.map(edges => edges && q.slice(...edges).trim()) ?? [];
-  if (!list || !new RegExp(`^${IDENTIFIER}$`, 'i').test(from)) return;
+  return list && new RegExp(`^${IDENTIFIER}$`, 'i').test(from) ? {list, from, where} : {};
+}
+
+// The conditions that must all be true.
+const splitConditions = where => splitOuter(where, /\bOR\b/gi).length > 1 ? [where] : splitOuter(where, /\bAND\b/gi);
+
+function influxqlSelection(q) {
+  const {list, from, where} = clausesOf(q);
+  if (!list) return;
   const columns = list == '*' ? [] : splitOuter(list, /,/g).map(text => {
     const [, call, argument, field = argument, alias] = COLUMN.exec(text) ?? [];
     return field && {call: call?.toLowerCase(), field: unquoted(field), alias: alias && unquoted(alias)};
   });
   if (!columns.every(role => role && role.field != 'time')) return;
-  const conditions = splitOuter(where, /\bOR\b/gi).length > 1 ? [] : splitOuter(where, /\bAND\b/gi);
-  const others = (conditions.length ? conditions : [where])
-    .filter(text => !listOfCondition(text) && !/=~\s*\/\.\*\/$/.test(text));
+  const conditions = splitConditions(where);
+  const others = conditions.filter(text => !listOfCondition(text) && !/=~\s*\/\.\*\/$/.test(text));
   return {table: unquoted(from), fields: [...new Set(columns.map(role => role.field))], columns, where, others,
     tz: /\btz\s*\(\s*'[^']*'\s*\)(?=[\s;]*$)/i.exec(q)?.[0],
     tags: new Map(conditions.map(listOfCondition).filter(Boolean))};
@@ -79,14 +87,20 @@ function influxqlSelection(q) {
 const SIMPLE_PROMQL = /^(\s*(?:\w+\()?)([\w:]*)(?:\{((?:"(?:\\.|[^"\\])*"|[^"{}])*)\})?((?:\[[^\]]*\])?\)?\s*)$/;
 const MATCHER = new RegExp(`^(?:${IDENTIFIER}\\s*(=~?)\\s*)?("(?:\\\\[\\\\"n]|[^"\\\\])*")$`, 'i');
 
+// Returns [label, values] for a matcher that lists the values of its label.
+function listOfMatcher(matcher) {
+  const [, label = '__name__', operator, text] = MATCHER.exec(matcher) ?? [];
+  const values = text && (operator == '=~' ? literalsOf(unquoted(text)) : [unquoted(text)]);
+  return values && [unquoted(label), values];
+}
+
 function promqlSelection(q) {
   const [, before, name, matchers = ''] = SIMPLE_PROMQL.exec(q) ?? [];
   const tags = new Map(name ? [['__name__', [name]]] : []);
   for (const matcher of splitOuter(matchers, /,/g).filter(text => text && !/=~\s*"\.\*"$/.test(text))) {
-    const [, label = '__name__', operator, text] = MATCHER.exec(matcher) ?? [];
-    const values = text && (operator == '=~' ? literalsOf(unquoted(text)) : [unquoted(text)]);
-    if (!values || tags.has(unquoted(label))) return;
-    tags.set(unquoted(label), values);
+    const [label, values] = listOfMatcher(matcher) ?? [];
+    if (!values || tags.has(label)) return;
+    tags.set(label, values);
   }
   const [metrics, tables, fields] = ['__name__', '__table__', '__field__'].map(label => {
     const values = tags.get(label) ?? [];

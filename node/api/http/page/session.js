@@ -18,8 +18,10 @@ function showSignedIn() {
   $('leave').hidden = !tokenOf();
 }
 
+// The form would refuse a token that was pasted with a tab or a no-break space.
+$('token').onchange = () => $('token').value = $('token').value.trim();
 $('login').onsubmit = () => {
-  sessionStorage.token = $('token').value.trim();
+  sessionStorage.token = $('token').value;
   rememberValue('token', $('stay').checked ? sessionStorage.token : '');
   if (remembered('token')) delete sessionStorage.token;
   location.reload();

@@ -81,7 +81,7 @@ function windowsQuery({table, fields, tags}, typeOf, isFew) {
 // `panel` has the defaults for a panel of a dashboard, and its query for each kind: a chart must stay small as rows
 // arrive, and a value needs the time of its own row.
 async function suggestion(source, choice, language) {
-  const {table} = choice, [all, tags] = await Promise.all([fieldsOf(table), tagsOf(table)]);
+  const {table} = choice, [all, tags] = await Promise.all([fieldsOf(table, source), tagsOf(table, source)]);
   const main = mainField(all) ?? (language == 'influxql' ? undefined : all.find(([, type]) => type != 'string')?.[0]);
   const fields = choice.fields.length ? choice.fields : main ? [main] : [];
   const typeOf = field => all.find(([name]) => name == field)?.[1] ?? 'string';

@@ -2,7 +2,7 @@
 //
 // A click on a name shows that alone. The box beside it adds it to the chart, or takes it out. A chart has one table.
 
-const TABLES_SHOWN = 200;
+const TABLES_SHOWN = 200, SEARCH_DELAY_MS = 200;
 
 const choiceIn = table => ({table, fields: [], tags: new Map()});
 
@@ -45,8 +45,10 @@ function showChosen(choice) {
   for (const box of $('schema').querySelectorAll('input')) box.checked = isTicked(box.leaf);
 }
 
+const branchOf = table => [...$('schema').children].find(details => details.table == table);
+
 function openTable(table) {
-  [...$('schema').children].find(details => details.table == table)?.toggleAttribute('open', true);
+  if (table) branchOf(table)?.toggleAttribute('open', true);
 }
 
 const item = (onclick, text, hint = '') =>
@@ -73,9 +75,9 @@ function branch(name, children, onopen) {
 
 function tagBranch(table, tag, choose) {
   const details = branch(tag, async () => {
-    const values = await tagValuesOf(table, tag, VALUES_MAX + 1);
+    const values = await tagValuesOf(table, tag, NAMES_MAX);
     return [...values.slice(0, VALUES_MAX).map(value => leafElement({table, tag, value}, choose)),
-      ...values.length > VALUES_MAX ? [note(`These are the first ${VALUES_MAX} values.`)] : []];
+      ...values.length > VALUES_MAX ? [note(`These are the first ${VALUES_MAX} values. Search for the others.`)] : []];
   });
   details.open = table == chosen.table && chosen.tags.has(tag);
   return details;
@@ -90,10 +92,36 @@ function tableBranch(table, choose) {
   return Object.assign(details, {table});
 }
 
+// The leaves for the tag values that contain a text, by table.
+async function foundLeaves(text, choose) {
+  const found = await cached(foundTagValues, 'SHOW TAG VALUES WITH KEY =~ /./ ' +
+    `WHERE value =~ /(?i)${regexEscaped(text).replaceAll('/', '\\/')}/ LIMIT ${NAMES_MAX}`);
+  const isExact = ({value}) => value.toLowerCase() == text;
+  const first = found.toSorted((a, b) => isInternal(a.table) - isInternal(b.table) || isExact(b) - isExact(a) ||
+    compareNames(a.table, b.table) || compareNames(a.value, b.value)).slice(0, VALUES_MAX);
+  return [...[...groupsOf(first, leaf => leaf.table)].flatMap(([table, leaves]) =>
+    [make('h3', {}, table), ...leaves.map(leaf => leafElement(leaf, choose, leaf.tag))]),
+  ...found.length > VALUES_MAX ? [note(`These are the first ${VALUES_MAX} values. Type more of the name.`)] : []];
+}
+
+// The box for those leaves is filled once the user pauses, since the next letter replaces it.
+function foundBox(text, choose, hasTables) {
+  const box = make('div', {class: 'found'});
+  setTimeout(async () => {
+    if (!box.isConnected) return;
+    const leaves = await foundLeaves(text, choose).catch(error => [note(error.message)]);
+    box.append(...leaves.length || hasTables ? leaves : [note('No table or tag value has this in its name.')]);
+  }, SEARCH_DELAY_MS);
+  return box;
+}
+
 // `choose` gets a choice, and whether it comes from a click on a leaf (`isLeaf`) or changes the chart (`isTick`).
-function showTables(choose) {
-  const filter = $('filter').value.toLowerCase(), found = tables.filter(name => name.toLowerCase().includes(filter));
-  put('schema', ...found.slice(0, TABLES_SHOWN).map(name => tableBranch(name, choose)),
-    ...found.length > TABLES_SHOWN ? [note(`The filter finds ${found.length - TABLES_SHOWN} more tables.`)] : [],
-    ...tables.length == TABLES_MAX ? [note(`Only the first ${TABLES_MAX} tables are listed.`)] : []);
+// With `keepsBranches`, the tables that are listed already stay as the user has opened them.
+function showTables(choose, {keepsBranches} = {}) {
+  const text = $('filter').value.trim().toLowerCase(), found = tables.filter(name => name.toLowerCase().includes(text));
+  put('schema',
+    ...found.slice(0, TABLES_SHOWN).map(name => keepsBranches && branchOf(name) || tableBranch(name, choose)),
+    ...found.length > TABLES_SHOWN ? [note(`The search finds ${found.length - TABLES_SHOWN} more tables.`)] : [],
+    ...tables.length == TABLES_MAX ? [note(`Only the first ${TABLES_MAX} tables are listed.`)] : [],
+    ...text ? [foundBox(text, choose, found.length > 0)] : []);
 }

@@ -1,4 +1,4 @@
-// value.js - current values, each with its age. A reading is {title, tags, value, time, origin}.
+// value.js - current values, each with its age. A reading is {title, tags, value, time, origin, isComputed}.
 //
 // An age is that of the row, never that of the query. Where the row's time is unknown, the reading has none.
 
@@ -69,6 +69,9 @@ function withoutStamps(one) {
 // Matches fill() with the option that invents rows up to the present, and skips over quoted text.
 const FILL = /'(?:\\.|[^'\\])*'|"(?:\\.|[^"\\])*"|\bfill\s*\(\s*(previous|[-+.\d$][^)]*?)\s*\)/gi;
 
+// The aggregate of a window has an age, but is no value that was stored.
+const isOfWindow = (q, {origin}) => hasWindows(q) && origin.call != 'last';
+
 // A window that fill() has filled is recent even if its device is silent. With fill(previous), the ages come from the
 // same query without filling. A constant has no age.
 async function filledReadings(run, q, span, fills, selection) {
@@ -79,7 +82,7 @@ async function filledReadings(run, q, span, fills, selection) {
   const stampOf = new Map(stamps.sort((a, b) => b.time - a.time).map(one => [keyOf(one), one]));
   return {...result, readings: readingsOf(result.series, span, selection).map(one => {
     const {time, value} = stampOf.get(keyOf(one)) ?? {};
-    return {...one, time, ...value === ENDED && {value}};
+    return {...one, time, isComputed: isOfWindow(q, one), ...value === ENDED && {value}};
   })};
 }
 
@@ -92,7 +95,8 @@ async function influxqlReadings(run, q, span, selection) {
     if (!stamped || error.message == NO_RESPONSE || error.cause == 503) throw error;
     return run(q);
   });
-  return {...result, readings: readingsOf(stamped ? result.series.map(withoutStamps) : result.series, span, selection)};
+  const readings = readingsOf(stamped ? result.series.map(withoutStamps) : result.series, span, selection);
+  return {...result, readings: readings.map(one => ({...one, isComputed: isOfWindow(q, one)}))};
 }
 
 // ---- PromQL ----
@@ -154,8 +158,9 @@ function figureOf(value, unit, decimals) {
 // have times, and no alarms. `alarmOf` returns {kind, text} for a reading whose alarms have something to report.
 function tilesOf(all, {unit = '', decimals, stale_after: staleAfter = STALE_AFTER}, isLive, alarmOf) {
   // If some must be left out, the oldest stay, so that no silent device is hidden.
-  const readings = all.length <= READINGS_MAX ? all
-    : [...all].sort((a, b) => (a.time || 0) - (b.time || 0)).slice(0, READINGS_MAX);
+  const readings = (all.length <= READINGS_MAX ? all
+    : all.toSorted((a, b) => (a.time || 0) - (b.time || 0)).slice(0, READINGS_MAX))
+    .toSorted((a, b) => compareNames(pairsOf(a.tags), pairsOf(b.tags)));
   const names = shortNames(readings);
   const tiles = readings.map(({value}, at) => make('div', {class: 'tile'},
     make('span', {class: 'name'}, readings.length > 1 ? names[at] : ''),
@@ -165,14 +170,16 @@ function tilesOf(all, {unit = '', decimals, stale_after: staleAfter = STALE_AFTE
   const showAges = () => readings.forEach((reading, at) => {
     const {time, value} = reading, [, , flag, ageBox] = tiles[at].children, alarm = isLive && alarmOf(reading);
     const endedAt = value === ENDED && time;
-    const ms = now() - time, isOld = isLive && !!time && !endedAt && (ms > lengthOf(staleAfter) || ms < -MINUTE);
+    const ms = now() - time, ageMax = staleAfter ? lengthOf(staleAfter) : Infinity;
+    const isOld = isLive && !!time && !endedAt && (ms > ageMax || ms < -MINUTE);
     const seconds = Math.max(0, Math.round(ms / SECOND));
+    const ageText = time && (!isLive || ms < -MINUTE ? `at ${localSecond(time)}`
+      : isOld ? `stale, ${age(seconds)}` : `${age(seconds)} ago`);
     tiles[at].classList.toggle('silent', isOld);
     tiles[at].dataset.alarm = alarm?.kind ?? '';
     setText(flag, alarm?.text ?? '');
     setText(ageBox, endedAt ? `since ${localSecond(endedAt)}` : value === ENDED ? ''
-      : !time ? 'computed, age unknown'
-      : !isLive || ms < -MINUTE ? `at ${localSecond(time)}` : isOld ? `stale, ${age(seconds)}` : `${age(seconds)} ago`);
+      : !time ? 'computed, age unknown' : (reading.isComputed ? 'computed, ' : '') + ageText);
   });
   showAges();
   return {box: make('div', {class: 'tiles'}, ...tiles), showAges};

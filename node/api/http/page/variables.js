@@ -3,7 +3,8 @@
 //   InfluxQL   "line" =~ $line      The node binds it as a parameter.
 //   PromQL     {line=~"$line"}      The whole string is replaced.
 
-const VARIABLE_CELLS_MAX = 10000;
+// Matches a condition that excludes a text, or has a regular expression, and captures its name.
+const TAG_CONDITION = new RegExp(`^${IDENTIFIER}(?:::tag)?\\s*(?:!=|<>|[=!]~)\\s*(?:'[^']*'|/[^/]*/)$`, 'i');
 
 const regexEscaped = text => text.replace(/[\\^$.*+?()[\]{}|]/g, '\\$&').replaceAll('\n', '\\n');
 const regexOf = value => value ? `^${regexEscaped(value)}$` : '.*';
@@ -16,11 +17,68 @@ function withVariables(q, language, values) {
     : isInfluxql ? `/${values[name].replaceAll('/', '\\/')}/` : JSON.stringify(values[name]));
 }
 
-async function valuesOfVariable({db, tag}, signal) {
-  const [{series}] = await influxql({db, signal}, `SHOW TAG VALUES WITH KEY = ${quote(tag)} LIMIT ${VALUES_MAX}`, {},
-    VARIABLE_CELLS_MAX);
-  return [...new Set(series.flatMap(one => one.values.map(row => row[1])))]
-    .sort((a, b) => a.localeCompare(b, 'en', {numeric: true})).slice(0, VALUES_MAX);
+// ---- A panel's own conditions ----
+
+// The conditions of a query on one table or with one selector, as {text, tag, values}. Only a list of values has the
+// last two. `withOnly` returns the query with some of the conditions.
+function conditionsOfPanel({query, language = 'influxql'}) {
+  const [all, split, listOf, separator] = language == 'influxql'
+    ? [clausesOf(query).where, splitConditions, listOfCondition, '\nAND ']
+    : [SIMPLE_PROMQL.exec(query)?.[3], text => splitOuter(text, /,/g), listOfMatcher, ', '];
+  const conditions = (all ? split(all) : []).map(text => {
+    const [tag, values] = listOf(text) ?? [];
+    return {text, tag, values};
+  });
+  return {conditions, withOnly: kept => query.replace(all, () => kept.map(one => one.text).join(separator))};
+}
+
+// The values of a variable's tag that a panel was made for, such as one machine.
+const ownValuesOf = (panel, variable) => !follows(panel, variable) ? []
+  : conditionsOfPanel(panel).conditions.filter(one => one.tag == variable.tag).flatMap(one => one.values);
+
+// A panel as it is shown: the `value` of each of the `chosen` variables replaces the panel's own values of that tag,
+// in its query and in its title.
+function withChoices(panel, chosen) {
+  for (const variable of chosen) {
+    const own = ownValuesOf(panel, variable).join(', '), {conditions, withOnly} = conditionsOfPanel(panel);
+    if (!own) continue;
+    const parts = (panel.title ?? '').split(' · ').filter(part => part && part != own);
+    panel = {...panel, title: [...parts, variable.value].join(' · '),
+      query: withOnly(conditions.filter(one => one.tag != variable.tag))};
+  }
+  return panel;
+}
+
+// ---- The values of a variable ----
+
+// The values of a tag in the series that a panel can show, whatever is chosen for the `variables` that it follows. If
+// its query does not tell, those are all values in its database.
+async function valuesInPanel(panel, tag, variables) {
+  const {db, policy, query, language = 'influxql'} = panel, source = {db, policy}, limit = NAMES_MAX + 1;
+  const fixed = conditionsOfPanel(panel).conditions
+    .filter(one => !variables.some(variable => one.tag == variable.tag || follows({query: one.text}, variable)))
+    .map(one => one.text);
+  if (language != 'influxql') {
+    const [, , name = ''] = SIMPLE_PROMQL.exec(query) ?? [];
+    return cachedIn(source, prometheusList, `label/${encodeURIComponent(tag)}/values`,
+      {limit, ...(name || fixed.length) && {'match[]': `${name}{${fixed}}`}});
+  }
+  const {from} = clausesOf(query), tags = from ? await tagsOf(unquoted(from), source) : [];
+  const onTags = fixed.filter(text => tags.includes(unquoted(TAG_CONDITION.exec(text)?.[1] ?? '')) ||
+    tags.includes(listOfCondition(text)?.[0]));
+  const found = await cachedIn(source, foundTagValues, `SHOW TAG VALUES ${from ? `FROM ${from}` : ''} ` +
+    `WITH KEY = ${quote(tag)} ${onTags.length ? `WHERE ${onTags.join(' AND ')}` : ''} LIMIT ${limit}`);
+  return found.map(one => one.value);
+}
+
+// The values that the panels which follow a variable have. More than NAMES_MAX mean that some are missing.
+async function valuesOfVariable(variable, {panels = [], variables}) {
+  const values = new Set();
+  for (const panel of panels.filter(one => follows(one, variable))) {
+    const found = await valuesInPanel(panel, variable.tag, variables.filter(one => follows(panel, one)));
+    found.forEach(value => values.add(value));
+  }
+  return [...values].sort(compareNames);
 }
 
 // ---- Adding a variable to a query ----
@@ -44,7 +102,7 @@ async function filterTagsOf(panel) {
     const [, name] = /^[^;]*?\bFROM\s+("(?:\\.|[^"\\])*"|\w+)\s+WHERE\b[^;]*time (?:>= \$from|< \$to)[^;]*$/i
       .exec(query) ?? [];
     // A condition can be added next to a list such as ("line" = 'a' OR "line" = 'b'), but not next to any other OR.
-    const hasOtherOr = splitOuter(influxqlSelection(query)?.where ?? query, /\bAND\b/gi)
+    const hasOtherOr = splitOuter(clausesOf(query).where ?? query, /\bAND\b/gi)
       .some(text => /\sOR\s/i.test(text) && !(text[0] == '(' && listOfCondition(text)));
     return !name || hasOtherOr ? [] : cachedIn(panel, namesOf, `SHOW TAG KEYS FROM ${name}`);
   }
@@ -60,7 +118,7 @@ async function addFilters(panel, variables) {
   for (const variable of variables.filter(one => tags.includes(one.tag) && !follows(panel, one))) {
     const condition = conditionOf(panel, variable);
     panel.query = (panel.language ?? 'influxql') == 'influxql'
-      ? panel.query.replace(/time (>= \$from|< \$to)/i, time => condition + time)
+      ? panel.query.replace(RANGE_BOUND, time => condition + time)
       : panel.query.replace(SIMPLE_PROMQL, (_, before, name, matchers, after) =>
         `${before}${name}{${matchers ? matchers + ', ' : ''}${condition}}${after}`);
   }
