@@ -34,6 +34,7 @@ struct feed_shard {
     bool unsaved;     /* The cursor has passed rows since it was saved. */
     uint64_t version; /* The version of the mark. */
     uint64_t losses;  /* The mark's lost.count when the feed was opened. */
+    uint64_t lost_at; /* The log index of the last of those losses, or 0. */
     /* A commit failed, but may have saved `doubted`. That save is retried before any later one,
      * which would otherwise conflict with it. */
     bool in_doubt;
@@ -289,10 +290,11 @@ static enum err load_shard(struct millrace_feed *feed, uint32_t number)
                                    "the same ones, choose another name, or drop it");
     set_version(feed, shard, reply.mark.version);
     shard->losses = reply.mark.lost.count;
+    shard->lost_at = reply.mark.lost.index;
     shard->unsaved = reply.mark.version == 0;
     feed->state.is_new |= reply.mark.version == 0;
     /* A loss before the position was already reported to the feed that moved past it. */
-    feed->state.lost |= reply.mark.lost.index > shard->cursor.since;
+    feed->state.lost |= shard->lost_at > shard->cursor.since;
     mark_call_fini(&reply);
     return err == ERR_OK ? ERR_OK : err_wrap(err, "position \"%s\"", quote(key_of(feed).name).text);
 }
@@ -545,8 +547,9 @@ static enum err read_shard(struct millrace_feed *feed, uint32_t number, struct t
     if (err != ERR_OK)
         return err;
     /* Do not save a cursor that has passed no rows of this database. The save is itself a log
-     * entry, so an idle feed would never stop saving. */
-    shard->unsaved |= shard->tables.count > 0 || !is_new;
+     * entry, so an idle feed would never stop saving. Lost rows count as passed, or else every
+     * later feed would report them again. */
+    shard->unsaved |= shard->tables.count > 0 || !is_new || shard->lost_at > cursor->since;
     shard->listed = false;
     DCHECK(cursor->upto >= cursor->since);
     cursor->since = cursor->upto;
