@@ -10,6 +10,7 @@ Without its extension module, or with an http:// or https:// address, the packag
 `python3 -m millrace.parquet` exports a database to Parquet files.
 """
 from . import _transport
+from ._changes import Change
 from ._client import Client, Counts, connect
 from ._errors import (DataWarning, DeniedError, Error, InvalidError, LimitError, NotFoundError, QueryWarning,
                       TimedOutError, TooOldError, TypeConflictError, UnavailableError, VersionError)
@@ -19,7 +20,7 @@ from ._values import Unsigned
 
 __version__: str = (_transport.NATIVE or _transport.HTTP).version()
 __all__ = [
-    "Client", "Counts", "DataWarning", "DeniedError", "Error", "Identifier", "InvalidError", "LimitError",
+    "Change", "Client", "Counts", "DataWarning", "DeniedError", "Error", "Identifier", "InvalidError", "LimitError",
     "NotFoundError", "QueryWarning", "Result", "Stream", "TimedOutError", "TooOldError", "TypeConflictError",
     "UnavailableError", "Unsigned", "VersionError", "connect"]
 

@@ -5,10 +5,11 @@ import threading
 import time as clock
 import urllib.parse
 import weakref
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Callable, Iterable, Iterator, Mapping
 from typing import Any, Literal, NamedTuple, TypeVar
 
-from . import _columns, _params, _transport, _unclosed, _values
+from . import _changes, _columns, _params, _transport, _unclosed, _values
+from ._changes import Change
 from ._errors import Error, InvalidError, TypeConflictError, warn_data, warn_query
 from ._results import Result, Stream
 from ._transport import Transport
@@ -280,3 +281,16 @@ class Client:
         unit = _values.unit_ns(precision)
         times = _values.time_ns(start, unit), _values.time_ns(end, unit), _values.milliseconds("step", step) * 10**6
         return self._query(_promql(text, *times, lookback, consistency, timeout, plain_tags))[0]
+
+    # ---- Subscriptions ------------------------------------------------------------------------------------------
+
+    def changes(self, name: str, *, table: str | None = None, once: bool = False) -> Iterator[list[Change]]:
+        """Yield lists of the rows that were written after the position `name`, which the site stores.
+
+        A new position begins with the rows that are already stored. The iterator waits for new rows, or with `once`
+        ends when it has caught up. Between two lists, about once a second and at its end, it flushes the client and
+        then saves the position. A loop that ends in any other way gets its latest rows again in the next call.
+
+        It raises TooOldError if rows were removed before they were delivered. It is not available over HTTP.
+        """
+        return _changes.subscribe(self, name, table, once)

@@ -322,6 +322,7 @@ static PyMethodDef methods[] = {
     {"open_feed", native_parts_open_feed, METH_VARARGS, NULL},
     {"feed_state", native_parts_feed_state, METH_O, NULL},
     {"catch_up", native_parts_catch_up, METH_VARARGS, NULL},
+    {"read_feed", native_parts_read_feed, METH_VARARGS, NULL},
     {"commit", native_parts_commit, METH_O, NULL},
     {"positions", native_parts_positions, METH_O, NULL},
     {"drop_position", native_parts_drop_position, METH_VARARGS, NULL},

@@ -4,8 +4,8 @@
  *    native.c          the module, clients and single rows
  *    native_write.c    Arrow streams and buffers into the site
  *    native_result.c   queries, their batches, and streams for other libraries
- *    native_parts.c    change feeds and scans, for the export to Parquet
- *    native_hours.c    the counts of values that this export keeps
+ *    native_parts.c    change feeds and scans, for changes() and the export to Parquet
+ *    native_hours.c    the counts of values that the export keeps
  *
  * The module uses only the stable ABI of Python 3.11 and links libmillrace statically. Its
  * objects are capsules, which the classes of the package wrap; _native.pyi has the signatures.
@@ -70,6 +70,7 @@ PyObject *native_parts_status(PyObject *module, PyObject *capsule);
 PyObject *native_parts_open_feed(PyObject *module, PyObject *args);
 PyObject *native_parts_feed_state(PyObject *module, PyObject *capsule);
 PyObject *native_parts_catch_up(PyObject *module, PyObject *args);
+PyObject *native_parts_read_feed(PyObject *module, PyObject *args);
 PyObject *native_parts_commit(PyObject *module, PyObject *capsule);
 PyObject *native_parts_positions(PyObject *module, PyObject *capsule);
 PyObject *native_parts_drop_position(PyObject *module, PyObject *args);

@@ -4,8 +4,8 @@
  * A part is passed to a Python function as (table, rows, columns), without the columns that have no
  * value. A column is (name, kind, type, valid, values, text), with copies of its data: a byte for
  * each row that says whether it has a value, and 8 bytes for each value. Strings have rows + 1
- * offsets into `text` instead. The fields of a feed come without data. Names and strings are bytes,
- * because they need not be UTF-8. An exception of the function ends the call.
+ * offsets into `text` instead. catch_up() passes fields without their data. Names and strings are
+ * bytes, because they need not be UTF-8. An exception of the function ends the call.
  */
 #include "client/python/native/native.h"
 
@@ -264,12 +264,13 @@ PyObject *native_parts_open_feed(PyObject *module, PyObject *args)
     struct millrace_feed_options options = {.size = sizeof options};
     struct millrace_feed *feed = NULL;
     struct native_client *client;
-    PyObject *owner, *capsule = NULL;
+    PyObject *owner, *table = Py_None, *capsule = NULL;
     enum millrace_code code;
     PyThreadState *state;
 
     (void)module;
-    if (!PyArg_ParseTuple(args, "Os", &owner, &options.name) ||
+    if (!PyArg_ParseTuple(args, "OO&|O", &owner, native_text, &options.name, &table) ||
+        (table != Py_None && !native_text(table, &options.table)) ||
         (client = native_client_of(owner)) == NULL)
         return NULL;
     state = native_begin(client);
@@ -318,6 +319,34 @@ PyObject *native_parts_catch_up(PyObject *module, PyObject *args)
         code = millrace_changes(feed, deliver_changed, function);
     while (code == MILLRACE_OK);
     return finish(client, state, code == MILLRACE_END ? MILLRACE_OK : code);
+}
+
+static int deliver_whole(void *function, const char *table, const struct millrace_result *part)
+{
+    return deliver(function, table, part, true);
+}
+
+/* Deliver a few MiB from each shard at most, and return whether the feed has caught up. */
+PyObject *native_parts_read_feed(PyObject *module, PyObject *args)
+{
+    struct native_client *client;
+    PyObject *capsule, *function;
+    struct millrace_feed *feed;
+    enum millrace_code code;
+    PyThreadState *state;
+    bool is_current;
+
+    (void)module;
+    if (!PyArg_ParseTuple(args, "OO", &capsule, &function) ||
+        (feed = feed_of(capsule, &client)) == NULL)
+        return NULL;
+    state = native_begin(client);
+    code = millrace_changes(feed, deliver_whole, function);
+    is_current = code == MILLRACE_END;
+    if (!native_end(client, state, is_current ? MILLRACE_OK : code, millrace_last_error(client->m),
+                    0))
+        return NULL;
+    return PyBool_FromLong(is_current);
 }
 
 PyObject *native_parts_commit(PyObject *module, PyObject *capsule)

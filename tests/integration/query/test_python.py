@@ -12,7 +12,7 @@ PYTHON = "/usr/bin/python3"  # It has Debian's NumPy and pandas.
 def test_python_package(tmp_path):
     if run(PYTHON, "-c", "import importlib.util as u; assert u.find_spec('pandas')").returncode:
         cannot_run("the Python package needs libpython3-dev and python3-pandas")
-    run_tests(PYTHON, tmp_path, "test_package.py", "test_parquet_layout.py", **built_package())
+    run_tests(PYTHON, tmp_path, "test_package.py", "test_changes.py", "test_parquet_layout.py", **built_package())
 
 
 def test_python_package_without_its_extension_module(tmp_path):
