@@ -1,5 +1,5 @@
 #!/bin/sh
-# Does the codec write and read the same bytes on other architectures, and do frames hold? Builds the
+# Does the codec write and read the same bytes on other architectures, and do frames and checksums hold? Builds the
 # programs here for each with Debian's cross compilers, runs them under qemu-user. Installs what is missing.
 #
 #   tests/cross/run.sh [arm64] [armhf] [riscv64]        default: all
@@ -44,6 +44,7 @@ sources="tests/cross/columns.c tests/support/golden_columns.c
 frame_sources="tests/cross/frames.c client/common/protocol/message.c storage/block/tombstone.c
     storage/base/bytes.c storage/base/check.c storage/base/err.c storage/base/shown_name.c
     storage/base/types.c"
+checksum_sources="tests/unit/storage/base/test_crc32c.c storage/base/crc32c.c tests/cross/runner.c"
 
 # build ARCHITECTURE PROGRAM SOURCE...
 build() {
@@ -56,6 +57,24 @@ build() {
         -o "$program" 2>>"$log"
 }
 
+# checksum_on CPU yes|no: the unit test passes on this CPU, and executes its CRC instructions or not.
+checksum_on() {
+    used=no trace=$out/checksum-$architecture.trace
+    "$emulator" -cpu "$1" -d in_asm -D "$trace" "$out/checksum-$architecture" || return
+    if grep -qE '[[:space:]]crc32c[bwx][[:space:]]' "$trace"; then used=yes; fi
+    echo "CRC instructions on $1: $used"
+    [ "$used" = "$2" ]
+}
+
+# QEMU has no 64-bit ARM CPU without those instructions.
+checksums() {
+    case $architecture in
+    arm64) checksum_on cortex-a53 yes ;;
+    armhf) checksum_on max yes && checksum_on cortex-a7 no ;;
+    riscv64) checksum_on rv64 no ;;
+    esac
+}
+
 failed=0
 cases=
 for architecture in $architectures; do
@@ -65,8 +84,9 @@ for architecture in $architectures; do
     if : >"$out/$architecture.log" && install &&
         build "$architecture" "$out/columns-$architecture" $sources &&
         build "$architecture" "$out/frames-$architecture" $frame_sources &&
+        build "$architecture" "$out/checksum-$architecture" -isystem tests/cross $checksum_sources &&
         answer=$("$emulator" "$out/columns-$architecture" tests/golden 2>&1 &&
-            "$emulator" "$out/frames-$architecture" 2>&1); then
+            "$emulator" "$out/frames-$architecture" 2>&1 && checksums 2>&1); then
         echo "$architecture: $answer"
         cases="$cases<testcase name=\"cross.$architecture\" status=\"run\"/>"
     else
