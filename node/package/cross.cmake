@@ -1,13 +1,19 @@
-# Cross-builds for ARCHITECTURE, which is arm64 or armhf, with the distribution's cross compiler and
-# the libraries that sysroot.sh unpacks.
+# Cross-builds for ARCHITECTURE, which is arm64, armhf or riscv64, with the distribution's cross
+# compiler and the libraries that sysroot.sh unpacks.
 set(CMAKE_TRY_COMPILE_PLATFORM_VARIABLES ARCHITECTURE)
 set(CMAKE_SYSTEM_NAME Linux)
-if(ARCHITECTURE STREQUAL armhf)
-    set(CMAKE_SYSTEM_PROCESSOR arm)
-    set(triplet arm-linux-gnueabihf)
-else()
+if(ARCHITECTURE STREQUAL "arm64")
     set(CMAKE_SYSTEM_PROCESSOR aarch64)
     set(triplet aarch64-linux-gnu)
+elseif(ARCHITECTURE STREQUAL "armhf")
+    set(CMAKE_SYSTEM_PROCESSOR arm)
+    set(triplet arm-linux-gnueabihf)
+elseif(ARCHITECTURE STREQUAL "riscv64")
+    set(CMAKE_SYSTEM_PROCESSOR riscv64)
+    set(triplet riscv64-linux-gnu)
+else()
+    message(FATAL_ERROR "Cannot cross-build for the ARCHITECTURE \"${ARCHITECTURE}\". "
+        "Set it to arm64, armhf or riscv64.")
 endif()
 set(CMAKE_C_COMPILER ${triplet}-gcc)
 set(CMAKE_CXX_COMPILER ${triplet}-g++)

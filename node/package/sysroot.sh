@@ -17,13 +17,17 @@ apt() {
         -o APT::Architecture="$architecture" -o APT::Architectures="$architecture" \
         -o APT::Sandbox::User="$(id -un)" -o Debug::NoLocking=true "$@"
 }
-apt update
 # On Debian 12 llhttp is compiled from sources that the build machine has.
 # It lacks open62541 and the right libraft too, which are built below.
 llhttp=libllhttp-dev open62541=libopen62541-1.4-dev raft='libraft-dev=0.22.1*'
 if grep -qsx VERSION_CODENAME=bookworm /etc/os-release; then
+    if [ "$architecture" = riscv64 ]; then
+        echo "Debian 12 has no libraries for riscv64. Build on Debian 13, or with tests/support/debian_13.sh riscv64." >&2
+        exit 1
+    fi
     llhttp='' open62541='' raft=''
 fi
+apt update
 apt install --download-only --no-install-recommends \
     libc6-dev libuv1-dev liblz4-dev libjemalloc-dev libxxhash-dev libpcre2-dev libroaring-dev \
     libyaml-dev libjansson-dev libssl-dev zlib1g-dev libre2-dev libmodbus-dev libcoap3-dev $llhttp \

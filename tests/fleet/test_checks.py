@@ -51,6 +51,8 @@ CASES = {
     "ubuntu": (look(system="ubuntu 24.04"), None),
     "old_ubuntu": (look(system="ubuntu 22.04"), "needs Debian 12, Ubuntu 24.04 or later"),
     "other_system": (look(system="fedora 40"), "needs Debian 12, Ubuntu 24.04 or later"),
+    "riscv64": (look(system="debian 13", arch="riscv64"), None),
+    "other_architecture": (look(arch="armhf"), "amd64, arm64 or riscv64"),
     "misspelt_variable": ({"millrace_firewall_client": ["192.0.2.0/24"]},
                           "Unknown variable millrace_firewall_client (similar: millrace_firewall_admins, "
                           "millrace_firewall_clients,"),

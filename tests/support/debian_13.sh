@@ -4,6 +4,7 @@
 #   debian_13.sh compilers    gcc and clang compile the product without a warning
 #   debian_13.sh readme       ./quickstart.sh and ./check.sh pass
 #   debian_13.sh postgresql   builds postgresql-17-millrace, and copies it to build/packages/
+#   debian_13.sh riscv64      builds the packages for riscv64, and copies them to build/packages/
 set -eu
 cd "$(dirname "$0")/../.."
 
@@ -23,8 +24,11 @@ postgresql) script='
     cmake --preset package
     cmake --build build/release --target millrace_postgresql
     cpack --config build/release/CPackConfig.cmake -G DEB -D CPACK_COMPONENTS_ALL=postgresql' ;;
+riscv64) script='
+    tests/support/install_deps.sh package riscv64
+    cmake --workflow --preset package-riscv64' ;;
 *)
-    sed -n '2,6s/^# \{0,1\}//p' "$0" >&2
+    sed -n '2,7s/^# \{0,1\}//p' "$0" >&2
     exit 2
     ;;
 esac
@@ -46,4 +50,6 @@ if [ "$1" != readme ]; then install -D -m 644 -t "$tree/src/build/deps/share/upl
 unshare --pid --mount --kill-child sh -ec '
     mount -t proc proc "$0/proc"; mount --rbind /dev "$0/dev"; mount --rbind /sys "$0/sys"
     chroot "$0" env -i -C /src PATH=/usr/sbin:/usr/bin DEBIAN_FRONTEND=noninteractive sh -ec "$1"' "$tree" "$script"
-[ "$1" != postgresql ] || install -D -m 644 -t build/packages "$tree"/src/build/packages/postgresql-*.deb
+if [ -d "$tree/src/build/packages" ]; then
+    find "$tree/src/build/packages" -maxdepth 1 -type f -exec install -D -m 644 -t build/packages {} +
+fi

@@ -140,6 +140,7 @@ for purpose in "$@"; do
     arm64) more="gcc-aarch64-linux-gnu g++-aarch64-linux-gnu libc6-dev-arm64-cross autoconf automake libtool make" ;;
     armhf) more="gcc-arm-linux-gnueabihf g++-arm-linux-gnueabihf libc6-dev-armhf-cross qemu-user
         autoconf automake libtool make curl openssl tzdata" ;;
+    riscv64) more="gcc-riscv64-linux-gnu g++-riscv64-linux-gnu libc6-dev-riscv64-cross" ;;
     test) more="clang clang-format libcriterion-dev python3-pytest python3-pytest-xdist
         curl git iproute2 libcoap3-bin man-db lld nftables openssl tzdata
         $postgresql $headers python3-psycopg2
@@ -149,6 +150,7 @@ for purpose in "$@"; do
         $headers" ;;
     inspect) more="lintian systemd" ;;
     trees) more="git mmdebstrap" ;;
+    emulated-trees) more="git mmdebstrap qemu-user-static" ;;
     debian) more="containernetworking-plugins docker-compose git iptables mmdebstrap podman python3-yaml qemu-user runc" ;;
     clients) more="influxdb-client python3-influxdb python3-aioinflux collectd-core icinga2-bin" ;;
     drivers) more="default-jdk-headless libpostgresql-jdbc-java odbc-postgresql postgresql-client python3-psycopg
@@ -183,7 +185,7 @@ for purpose in "$@"; do
         install_asyncua ;;
     kubernetes) more="iproute2 libcoap3-bin openssl python3-pytest python3-yaml"
         install_kubernetes ;;
-    *) echo "$purpose: unknown; known are build, quickstart, style, quick, package, wheel, extension, arm64, armhf, test, lint, inspect, trees, debian, clients, drivers, devices, python, agents, proxies, guest, prometheus, webhooks, targets, browser, embedded, fleet, new-ansible, soak, arrow, spark, superset, node-opcua, asyncua, kubernetes" >&2
+    *) echo "$purpose: unknown; known are build, quickstart, style, quick, package, wheel, extension, arm64, armhf, riscv64, test, lint, inspect, trees, emulated-trees, debian, clients, drivers, devices, python, agents, proxies, guest, prometheus, webhooks, targets, browser, embedded, fleet, new-ansible, soak, arrow, spark, superset, node-opcua, asyncua, kubernetes" >&2
         exit 2 ;;
     esac
     packages="$packages $more"

@@ -62,13 +62,13 @@
   ansible.builtin.assert:
     that:
       - system[0] in oldest and system[1] is version(oldest[system[0]], '>=')
-      - millrace_machine.arch in ['amd64', 'arm64']
+      - millrace_machine.arch in ['amd64', 'arm64', 'riscv64']
       - millrace_machine.memory_mib >= millrace_preflight_memory_mib
       - millrace_installed != '' or millrace_disk_device | default('') != ''
         or millrace_machine.free_mib >= millrace_preflight_disk_mib
     fail_msg: >-
-      A node needs Debian 12, Ubuntu 24.04 or later, amd64 or arm64, {{ millrace_preflight_memory_mib }} MiB of memory and
-      {{ millrace_preflight_disk_mib }} MiB free below /var/lib. {{ inventory_hostname }} has {{ millrace_machine }}
+      A node needs Debian 12, Ubuntu 24.04 or later, amd64, arm64 or riscv64, {{ millrace_preflight_memory_mib }} MiB of
+      memory and {{ millrace_preflight_disk_mib }} MiB free below /var/lib. {{ inventory_hostname }} has {{ millrace_machine }}
     quiet: true
   vars:
     system: "{{ millrace_machine.system.split(' ') }}"
