@@ -7,6 +7,7 @@
 #include "node/cluster/health/link_watch.h"
 #include "node/cluster/health/site_reports.h"
 #include "node/cluster/health/trust.h"
+#include "node/cluster/membership/group_name.h"
 #include "node/cluster/repair/state/rejoin.h"
 #include "node/site/authority/authority.h"
 #include "node/worker/memory.h"
@@ -68,18 +69,20 @@ static enum err check_leader(const struct node *node, uint32_t group)
     if (leader == node->server)
         return atomic_load_explicit(&node->takes_writes[group], memory_order_relaxed)
                    ? ERR_OK
-                   : err_set(ERR_UNAVAILABLE,
-                             "group %u: this node is the leader, but is still applying its log",
-                             group);
+                   : err_set(ERR_UNAVAILABLE, "this node leads %s, but is still applying its log",
+                             group_name(group).text);
     leader = node_leader(node, group);
     if (leader == 0 && trust_refused(node, true) > 0)
-        return err_wrap(ERR_UNAVAILABLE, "group %u has no leader", group);
+        return err_wrap(ERR_UNAVAILABLE, "%s has no leader", group_name(group).text);
     if (leader == 0)
-        return err_set(ERR_UNAVAILABLE, "group %u has no leader known to this node", group);
+        return err_set(
+            ERR_UNAVAILABLE,
+            "%s has no leader known to this node; a majority of its nodes must be up and "
+            "reach each other",
+            group_name(group).text);
     if (!link_watch_reaches(node, leader))
-        return err_set(ERR_UNAVAILABLE,
-                       "this node cannot reach node %" PRIu64 ", which leads group %u", leader,
-                       group);
+        return err_set(ERR_UNAVAILABLE, "this node cannot reach node %" PRIu64 ", which leads %s",
+                       leader, group_name(group).text);
     return ERR_OK;
 }
 
@@ -129,8 +132,8 @@ static enum err check_ready(const struct node *node)
     if (trust_check(node, node->server) != ERR_OK)
         return ERR_UNAVAILABLE;
     if (rejoin_blocks_ready(node->rejoin, &group))
-        return err_set(ERR_UNAVAILABLE, "group %u is rejoining with the state of the other nodes",
-                       group);
+        return err_set(ERR_UNAVAILABLE, "%s is rejoining with the state of the other nodes",
+                       group_name(group).text);
     for (uint32_t g = 0; g < node->groups; g++) {
         if (check_leader(node, g) != ERR_OK && !is_awaited(node, g))
             return ERR_UNAVAILABLE;

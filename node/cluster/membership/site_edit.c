@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "client/common/protocol/site_recovery.h"
+#include "node/cluster/membership/group_name.h"
 #include "storage/base/types.h"
 
 enum { META = 0, FIRST_SHARD = 1 };
@@ -307,15 +308,6 @@ struct phrase {
     char text[96];
 };
 
-static struct phrase name_group(uint32_t group)
-{
-    struct phrase name = {"the meta group"};
-
-    if (group != META)
-        (void)snprintf(name.text, sizeof name.text, "shard %" PRIu32, group - FIRST_SHARD);
-    return name;
-}
-
 /* "node 3 does not respond", or "nodes 3, 5 do not respond". */
 static struct phrase name_silent(const struct site_map *map, uint32_t nodes)
 {
@@ -356,7 +348,7 @@ static enum err check_staying(const struct site_map *before, const struct site_m
             return err_set(ERR_LIMIT,
                            "%s, but must stay in %s; start the nodes that are down, or remove them "
                            "as well",
-                           name_silent(end, silent).text, name_group(g).text);
+                           name_silent(end, silent).text, group_name(g).text);
     }
     return ERR_OK;
 }
@@ -367,7 +359,8 @@ static enum err check_end(const struct site_map *end, const struct planner_facts
     enum planner_wait wait = planner_waits_for(end, facts, &group);
     uint32_t silent = facts->down & (wait == PLANNER_QUORUM ? end->groups[group].voters
                                                             : ~site_map_sets(end).leaving);
-    struct phrase name = name_group(group), cause = name_silent(end, silent);
+    struct group_name name = group_name(group);
+    struct phrase cause = name_silent(end, silent);
 
     switch (wait) {
     case PLANNER_QUORUM:
@@ -519,7 +512,7 @@ enum err site_edit_revoke(struct site_map *map, uint32_t down, uint64_t id)
                            "%s has no quorum without node %" PRIu64 "; start the other nodes. If "
                            "that cannot help, run millrace node recover --lost %" PRIu64
                            ", and then this command again",
-                           name_group(g).text, id, id);
+                           group_name(g).text, id, id);
     }
     if (!map->nodes[at].arbiter && !map->nodes[at].leaving && data_nodes(map) == 1)
         return err_set(ERR_LIMIT, "all other data nodes are leaving; first keep one of them, with "
