@@ -35,6 +35,7 @@
 
 #include "client/common/formats/mqtt_packet.h"
 #include "client/common/payload/payload.h"
+#include "client/common/protocol/flow.h"
 #include "client/common/protocol/time_limits.h"
 #include "node/worker/worker.h"
 #include "node/write/ingest/ingest.h"
@@ -113,8 +114,9 @@ struct mqtt_inbox {
     enum err fault;      /* Why it fails after the earlier messages; ERR_OK: it does not. */
     char *fault_text;    /* Owned; may be NULL. */
     bool has_failed;
-    struct sparkplug *sparkplug; /* Owned; NULL until the first Sparkplug message. */
-    uint64_t report_ms;          /* From when on mqtt_refusal_deliver() reports again. */
+    struct sparkplug *sparkplug;   /* Owned; NULL until the first Sparkplug message. */
+    uint64_t report_ms;            /* From when on mqtt_refusal_deliver() reports again. */
+    char alias[FLOW_NAME_MAX + 1]; /* See mqtt_refusal_sender(). Empty until that sets it. */
     struct writer_timing writer;
 };
 

@@ -27,13 +27,13 @@ void mqtt_message_count(const struct mqtt_message *message, struct mqtt_counts *
 }
 
 void mqtt_message_warn(const struct mqtt_message *message, struct slice database,
-                       const char *client, struct slice topic)
+                       struct slice sender, struct slice topic)
 {
-    char sender[FLOW_NAME_MAX + 1], text[FLOW_TEXT_MAX + 1];
+    char name[FLOW_NAME_MAX + 1], text[FLOW_TEXT_MAX + 1];
 
     if (!mqtt_message_lacks_values(message) && message->doubt != PAYLOAD_DOUBT_LIKELY)
         return;
-    mqtt_stats_printable(client != NULL ? slice_from_text(client) : topic, sender, sizeof sender);
+    mqtt_stats_printable(sender, name, sizeof name);
     flow_set_text(text, "a message on topic \"%s\" %s: %s. %s", quote(topic).text,
                   message->is_rejected    ? "was rejected"
                   : message->left_out > 0 ? "was stored in part"
@@ -42,5 +42,5 @@ void mqtt_message_warn(const struct mqtt_message *message, struct slice database
                   message->keep == KEEP_DONE
                       ? "It is kept: remove the cause, and run millrace mqtt replay"
                       : "It is not kept for a replay");
-    port_flows_warn(PORT_FLOWS_MQTT, database, sender, text);
+    port_flows_warn(PORT_FLOWS_MQTT, database, name, text);
 }

@@ -19,6 +19,17 @@ static struct deliveries_peer sender_of(const struct mqtt_inbox *inbox)
                                     is_named ? inbox->name : NULL};
 }
 
+struct slice mqtt_refusal_sender(struct mqtt_inbox *inbox, struct slice topic)
+{
+    if (inbox->from_broker)
+        return topic;
+    if (!text_starts_with(inbox->name, MQTT_REFUSAL_ASSIGNED))
+        return slice_from_text(inbox->name);
+    if (inbox->alias[0] == '\0')
+        mqtt_stats_printable(topic, inbox->alias, sizeof inbox->alias);
+    return slice_from_text(inbox->alias);
+}
+
 static void refuse(const struct mqtt_inbox *inbox, enum deliveries_reason reason, const char *cause,
                    const char *remedy)
 {

@@ -18,6 +18,11 @@
 /** The start of an identifier that the port has assigned, and which therefore names no device. */
 #define MQTT_REFUSAL_ASSIGNED "auto-"
 
+/** The sender of a bad message, for its warning. Behind a broker, that is the topic. A device
+ * without an identifier gets another one for each connection, so it goes by the first topic that is
+ * passed here. The result is borrowed from the arguments. */
+struct slice mqtt_refusal_sender(struct mqtt_inbox *inbox, struct slice topic);
+
 /** The session's CONNECT is refused, or its login has ended, for the cause in err_detail(). */
 void mqtt_refusal_of_login(const struct mqtt_session *session, enum mqtt_reason reason);
 /** Its connection ends with `err`, which is a refusal if TLS is the cause. */
