@@ -412,6 +412,7 @@ static void add_tasks(const struct worker *worker, const struct status_facts *fa
         json_t *json;
     } members[] = {
         {"continuous_queries", status_rollups_json(worker->node)},
+        {"site_continuous_queries", status_tasks_rollups(facts->now_ms)},
         {"dropped_unread", figure_list_json(dropped_figures, STATUS_ITEMS(facts->dropped))},
         {"rules", status_rules_json()},
         {"uplinks", mark_status_json(&facts->uplinks)},

@@ -14,14 +14,17 @@ function showUplinks(status) {
     at => at > 4 && at < 8)));
 }
 
-// Only the meta leader runs continuous queries, and so only its status has them.
-function showRollups(status) {
-  const queries = status.continuous_queries ?? [];
+// The meta leader runs the continuous queries, and tells the other nodes of this many.
+const ROLLUPS_SHARED = 64;
+
+function showRollups({continuous_queries: own, site_continuous_queries: shared}) {
+  const queries = own.length ? own : shared;
   const rows = queries.map(one => [one.name, one.database,
     one.complete_ns ? localSecond(one.complete_ns / 1e6) : '…', one.backlog_windows, one.rows,
     detail([one.error, one.rejected_rows && `${plural(one.rejected_rows, 'row')} rejected: ${one.rejection}`]
       .filter(Boolean).join('; '))]);
   $('rollups').parentNode.hidden = !rows.length;
   putScrolled('rollups', scrollable(table(
-    ['query', 'database', 'complete until', 'waiting windows', 'rows written', 'remarks'], rows)));
+    ['query', 'database', 'complete until', 'waiting windows', 'rows written', 'remarks'], rows)),
+  ...!own.length && shared.length == ROLLUPS_SHARED ? [note('Only the meta leader lists any further queries.')] : []);
 }

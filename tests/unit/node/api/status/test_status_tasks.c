@@ -47,7 +47,7 @@ Test(status_tasks, a_summary_arrives_under_the_keys_that_other_releases_know)
 {
     struct status_tasks_summary summary = {3, true, .digest = {1, 70, INT64_MAX},
                                            .kept = {9, true, false, 4}};
-    char *report = status_tasks_report(summary, json_array(), json_object(), 1);
+    char *report = status_tasks_report(summary, json_array(), json_object(), json_array(), 1);
 
     cr_assert_str_eq(report,
                      "{\"rules\":3,\"no_settings\":true,\"meta_form\":1,\"meta_index\":70,"
