@@ -8,6 +8,7 @@
 #include "node/api/http/http_fleet.h"
 #include "node/api/http/http_internal.h"
 #include "node/api/http/http_otlp.h"
+#include "node/api/http/http_problems.h"
 #include "node/api/http/http_promql.h"
 #include "node/api/http/http_webhooks.h"
 
@@ -213,6 +214,8 @@ static const struct http_route data_routes[] = {
      ACCESS_READER},
     {"/page/webhooks", METHOD(GET) | METHOD(POST), http_webhooks_begin, http_webhooks_body,
      http_webhooks_end, ACCESS_READER},
+    {"/page/problems", METHOD(GET) | METHOD(POST), http_problems_begin, NULL, http_problems_end,
+     ACCESS_READER},
     {"/page/fleet", METHOD(GET), NULL, NULL, http_fleet_end, ACCESS_ADMIN},
     {NULL, 0, NULL, NULL, NULL, 0},
 };

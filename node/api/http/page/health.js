@@ -17,8 +17,44 @@ function problemText({kind, subject, part, cause}) {
     : inZone([subject, part, cause].filter(Boolean).join(': '));
 }
 
+// It is undefined until the node has said so.
+let mayAcknowledge;
+// The node may first wait for a leader.
+const ACKNOWLEDGE_TIMEOUT_MS = 20000;
+
+async function askMayAcknowledge(signal) {
+  mayAcknowledge ??= (await (await get('page/problems', {}, signal)).json()).may_acknowledge;
+}
+
+function acknowledgeQuestion({kind, subject}) {
+  if (kind == 'flow_loss') return `Acknowledge the loss of ${subject}? It then leaves the list for good.`;
+  return kind == 'recovery' && subject == 'restored site' && 'Confirm that this site replaces the original? It then ' +
+    "contacts that site's brokers, receivers and devices. This cannot be undone, so never do it in a rehearsal.";
+}
+
+// After a success, the button stays disabled until a status has the change.
+async function acknowledge(problem, undo, target) {
+  const question = !undo && acknowledgeQuestion(problem);
+  if (question && !confirm(question)) return;
+  target.disabled = true;
+  put('problems-error');
+  try {
+    await within(ACKNOWLEDGE_TIMEOUT_MS, undefined,
+      signal => get('page/problems', {id: problem.id, ...undo && {undo}}, signal, ''));
+  } catch (error) {
+    put('problems-error', `The problem ${problem.id} may be unchanged: ${error.message}`);
+    target.disabled = false;
+  }
+}
+
+const acknowledgeAction = (problem, undo) => mayAcknowledge
+  ? button(undo ? 'Undo' : 'Acknowledge', ({target}) => acknowledge(problem, undo, target),
+    {class: 'small', 'data-id': problem.id})
+  : undo || mayAcknowledge == null ? '' : make('code', {}, `sudo millrace acknowledge ${problem.id}`);
+
 // The node decides what is a problem. Acknowledged ones are shown, but not counted.
 const problemsOf = status => status.problems.map(({remedy, severity, acknowledged, ...one}) => ({
+  action: acknowledgeAction(one, acknowledged),
   text: `${problemText(one)}.${HIDDEN_TEXT.test(remedy) ? '' : ` Remedy: ${inZone(remedy)}.`} (${[
     acknowledged ? 'acknowledged' : severity, one.database && `database ${one.database}`,
     one.count > 1 && `count ${one.count}`, `since ${localSecond(one.since_unix_s * 1000)}`, `ID ${one.id}`,

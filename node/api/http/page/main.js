@@ -9,7 +9,7 @@ const VIEWS = {explore: exploreView, dashboards: dashboardsView, dashboard: dash
 // The parts of the health view that come from the status, and those that need a query of their own. Each may return
 // lines for the top of that view.
 const STATUS_PARTS = [showNodes, showShards, showMoves, showTotals, showMqtt, showUplinks, showRollups, problemsOf];
-const QUERIED_PARTS = [showModbus, findFiringAlerts];
+const QUERIED_PARTS = [showModbus, findFiringAlerts, askMayAcknowledge];
 
 let statusBefore, firstVersion, openView, pollCount = 0;
 // Why the last poll has failed, or ''; and whether the node now runs another release than this page is from.
@@ -20,9 +20,9 @@ function showProblems(part, found = []) {
   problems.set(part, found.map(one => one.text ? one : {text: one, style: 'error'}));
   const all = [...problems.values()].flat();
   put('problem-count', all.filter(one => !one.acknowledged).length || '');
+  const lines = all.map(({text, style, action = ''}) => make('p', {class: style}, text, ' ', action));
   // A screen reader speaks each change.
-  if ($('problems').textContent != all.map(one => one.text).join(''))
-    put('problems', ...all.map(({text, style}) => make('p', {class: style}, text)));
+  if ($('problems').textContent != lines.map(line => line.textContent).join('')) putScrolled('problems', ...lines);
 }
 
 function showView() {

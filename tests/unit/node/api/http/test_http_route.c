@@ -13,6 +13,7 @@
 #include "node/api/http/http_fleet.h"
 #include "node/api/http/http_internal.h"
 #include "node/api/http/http_otlp.h"
+#include "node/api/http/http_problems.h"
 #include "node/api/http/http_promql.h"
 #include "node/api/http/http_webhooks.h"
 
@@ -95,6 +96,16 @@ void http_alarms_end(struct http_conn *of)
 }
 
 void http_alarms_preview(struct http_conn *of)
+{
+    (void)of;
+}
+
+void http_problems_begin(struct http_conn *of)
+{
+    (void)of;
+}
+
+void http_problems_end(struct http_conn *of)
 {
     (void)of;
 }
