@@ -27,10 +27,11 @@ $('login').onsubmit = () => {
   location.reload();
   return false;
 };
-// The next user of this browser gets neither the token nor the queries.
+// The next user of this browser gets neither the token, nor the queries, nor the names of series.
 $('leave').onclick = () => {
   delete sessionStorage.token;
   rememberValue('token', '');
+  rememberValue('uploads', '');
   writeHistory([]);
   location.replace(location.pathname);
 };
