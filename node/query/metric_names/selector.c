@@ -36,6 +36,18 @@ enum err selector_pattern(const struct query_match *matcher, struct pattern **re
                        ret_pattern);
 }
 
+bool selector_patterns_are_trivial(const char *text)
+{
+    for (const char *at = text; (at = strchr(at, '~')) != NULL; at++) {
+        size_t size = at[1] == '"' ? strcspn(at + 2, "\"\\") : 0;
+
+        if (at[1] != '"' || at[2 + size] != '"' ||
+            !pattern_is_trivial((struct slice){at + 2, size}, PATTERN_WHOLE))
+            return false;
+    }
+    return true;
+}
+
 /* Whether a regular expression has to match by characters. Literal text, .* and .+ mean the same
  * over bytes, where the shards match them faster. */
 static bool needs_characters(struct slice pattern)

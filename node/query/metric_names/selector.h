@@ -50,5 +50,8 @@ const char *selector_name(const struct selector *selector);
 /** Compile the regular expression of a matcher, with the errors of pattern_new(). */
 MUST_CHECK enum err selector_pattern(const struct query_match *matcher,
                                      struct pattern **ret_pattern);
+/** Whether the matchers in a text are certain to be quick to parse: each tilde is followed by a
+ * quoted pattern without escapes, which pattern_is_trivial() accepts. */
+bool selector_patterns_are_trivial(const char *text);
 
 #endif

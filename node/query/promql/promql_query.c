@@ -9,6 +9,8 @@
 #include "storage/base/clk.h"
 #include "storage/text/quoted_text.h"
 
+enum { BRIEF_TEXT_BYTES = 512 }; /* The longest text that a brief step parses. */
+
 enum state { PARSING, EVALUATING, PAUSING, WRITING };
 
 struct query_job {
@@ -154,9 +156,8 @@ static enum err step(struct job *job, struct job_env *env, enum job_next *ret_ne
         self->state = PARSING;
         next = JOB_PAUSE;
     } else if (self->state == PARSING) {
-        err = begin(self, env);
-    }
-    if (self->state == EVALUATING) {
+        err = begin(self, env); /* This is a step of its own, since is_brief() needs the tree. */
+    } else if (self->state == EVALUATING) {
         err = promql_eval_step(self->eval, env, &next);
         if (err == ERR_OK && next == JOB_DONE && self->query.as_items)
             self->state = WRITING;
@@ -169,6 +170,15 @@ static enum err step(struct job *job, struct job_env *env, enum job_next *ret_ne
         next = write_response(self, env);
     *ret_next = err == ERR_OK ? next : JOB_MORE;
     return err == ERR_OK ? ERR_OK : fail(job, env, err);
+}
+
+static bool is_brief(const struct job *job)
+{
+    const struct query_job *self = (const struct query_job *)job;
+
+    if (self->eval != NULL)
+        return promql_eval_is_brief(self->eval);
+    return self->query.text.size <= BRIEF_TEXT_BYTES && selector_patterns_are_trivial(self->text);
 }
 
 static void free_job(struct job *job, struct job_env *env)
@@ -184,7 +194,7 @@ enum err promql_query_new(const struct promql_query *query, uint64_t *ret_bytes,
 
     if (self == NULL)
         return err_set(ERR_NO_MEMORY, "no memory for a query");
-    self->job = (struct job){.step = step, .free = free_job, .fail = fail};
+    self->job = (struct job){.step = step, .free = free_job, .fail = fail, .is_brief = is_brief};
     self->query = *query;
     self->query.text.data = memcpy(self->text, query->text.data, query->text.size);
     *ret_bytes = sizeof *self + query->text.size;

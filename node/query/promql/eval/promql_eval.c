@@ -38,6 +38,11 @@ enum {
     STEP_WORK = 1 << 18, /* Values that one step of the job visits: about a millisecond. */
     ITEM_WORK = 64,      /* What an item costs besides its values. */
     LISTS_MAX = 3,
+    /* The steps of a small query are brief while its series have no more values than this. The
+     * labels of each count as BRIEF_LABELS more. */
+    BRIEF_VALUES = 2048,
+    BRIEF_LABELS = 32,
+    BRIEF_NODES = 16,
 };
 
 /* An operator that is being evaluated, and the position at which it continues. */
@@ -64,6 +69,9 @@ struct promql_eval {
     struct promql_absence absence; /* That of the root, once it is complete. */
     bool explains, has_names;      /* The latter: all names were requested, for a suggestion. */
     struct promql_result result;
+    bool is_small;   /* The tree has few nodes, and each takes time in proportion to its input. */
+    uint32_t steps;  /* Those of the query. */
+    uint64_t series; /* How many the loads before `load` have received. */
 };
 
 /* ---- Frames -------------------------------------------------------------------------------- */
@@ -382,6 +390,7 @@ static enum err step_load(struct promql_eval *eval, struct job_env *env, enum jo
 
     if (err != ERR_OK || *ret_next != JOB_DONE)
         return err;
+    eval->series += promql_load_series(eval->load);
     promql_load_free(eval->load, env);
     eval->load = NULL;
     DCHECK(frame->op.set.count == 0);
@@ -501,6 +510,38 @@ enum err promql_eval_step(struct promql_eval *eval, struct job_env *env, enum jo
     return err;
 }
 
+/* ---- Brief steps --------------------------------------------------------------------------- */
+
+/* A subquery has steps of its own, count_values makes a series of each value, label_join can make
+ * labels of any length, and label_replace also compiles a regular expression. */
+static bool is_linear(const struct promql_node *node)
+{
+    return node->kind != PROMQL_SUBQUERY && node->aggregation != PROMQL_AGG_COUNT_VALUES &&
+           node->function != PROMQL_FN_LABEL_JOIN && node->function != PROMQL_FN_LABEL_REPLACE;
+}
+
+/* Whether all nodes of a tree are linear, and there are at most *nodes_left. */
+static bool is_small(const struct promql_node *node, uint32_t *nodes_left)
+{
+    if (*nodes_left == 0 || !is_linear(node))
+        return false;
+    --*nodes_left;
+    for (uint32_t i = 0; i < node->arg_count; i++) {
+        if (!is_small(node->args[i], nodes_left))
+            return false;
+    }
+    return true;
+}
+
+/* A number counts as one more series. A suggestion compares a name with all others. */
+bool promql_eval_is_brief(const struct promql_eval *eval)
+{
+    uint64_t series = eval->series + (eval->load != NULL ? promql_load_series(eval->load) : 0);
+
+    return eval->is_small && !eval->has_names &&
+           series + 1 <= BRIEF_VALUES / (eval->steps + BRIEF_LABELS);
+}
+
 /* ---- Lifetime ------------------------------------------------------------------------------ */
 
 static bool is_time(int64_t ms)
@@ -562,6 +603,8 @@ enum err promql_eval_new(struct job_env *env, const struct promql_request *reque
     eval->result.type = is_range ? PROMQL_MATRIX : request->root->type;
     eval->result.text = request->root->text;
     grid.count += (uint32_t)((eval->times.end_ms - grid.start_ms) / grid.step_ms);
+    eval->steps = grid.count;
+    eval->is_small = is_small(request->root, &(uint32_t){BRIEF_NODES});
     err = promql_source_prepare(&eval->source, &env->memory, request->root);
     if (err == ERR_OK)
         err = push(eval, request->root, grid);

@@ -82,6 +82,9 @@ void promql_eval_free(struct promql_eval *eval, struct job_env *env); /* NULL is
 MUST_CHECK enum err promql_eval_step(struct promql_eval *eval, struct job_env *env,
                                      enum job_next *ret_next);
 
+/** Whether the next step is brief (node/query/core/job.h), and so is writing the result. */
+bool promql_eval_is_brief(const struct promql_eval *eval);
+
 /** Return the result, after JOB_DONE. It is borrowed until the evaluation is freed. */
 const struct promql_result *promql_eval_result(const struct promql_eval *eval);
 

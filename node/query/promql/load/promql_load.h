@@ -68,6 +68,10 @@ MUST_CHECK enum err promql_load_new(struct job_env *env, struct promql_source *s
                                     struct promql_load **ret_load);
 void promql_load_free(struct promql_load *load, struct job_env *env); /* NULL is allowed. */
 
+/** Return how many series the shards have sent so far, including those that are not taken in yet.
+ * If they send samples, there is no bound, and this returns UINT32_MAX. */
+uint32_t promql_load_series(const struct promql_load *load);
+
 /**
  * Do the work of one step of the job. *ret_next says how that step has to end. JOB_DONE means that
  * the load is complete and *ret_loaded is set.
