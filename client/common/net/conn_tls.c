@@ -569,8 +569,7 @@ void conn_tls_close(struct conn_tls *of)
             (void)uv_try_write(&of->conn->stream, &goodbye, 1);
         free(goodbye.base);
     }
-    cancel_jobs(of);
-    tls_loop_leave(of->shared);
+    conn_tls_detach(of);
 }
 
 void conn_tls_free(struct conn_tls *of)
@@ -584,6 +583,30 @@ void conn_tls_free(struct conn_tls *of)
     free(of->peer);
     free(of->held);
     free(of);
+}
+
+/* ---- Moving to another loop ---------------------------------------------------------------- */
+
+bool conn_tls_is_idle(const struct conn_tls *of)
+{
+    return of->sm.now == PLAIN ||
+           (of->sm.now == OPEN && !of->handing_out && !tls_stream_waits(&of->stream) &&
+            of->stream.out.size == 0 && of->unasked == 0);
+}
+
+void conn_tls_detach(struct conn_tls *of)
+{
+    cancel_jobs(of);
+    tls_loop_leave(of->shared);
+}
+
+bool conn_tls_attach(struct conn_tls *of, struct conn *conn)
+{
+    of->conn = conn;
+    of->shared = tls_loop_join(conn->handle.loop);
+    if (of->shared != NULL && of->peer != NULL)
+        tls_loop_check_later(of->shared, &of->peer->check);
+    return of->shared != NULL;
 }
 
 /* ---- The other side ------------------------------------------------------------------------ */

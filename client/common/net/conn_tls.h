@@ -1,6 +1,6 @@
 /*
  * conn_tls.h - the encrypted kind of a connection: what conn.c does between the socket and its
- * user. For conn.c only.
+ * user. For conn.c and conn_move.c only.
  *
  *     socket --> conn_tls_room(), conn_tls_take() --> the user's room(), read(), end()
  *     conn_write() --> conn_tls_seal()            --> socket
@@ -40,6 +40,13 @@ struct conn_tls *conn_tls_new(struct conn *conn, uv_loop_t *loop, struct tls *tl
 /** Say goodbye, if the socket takes it at once. Call conn_tls_free() once the socket is closed. */
 void conn_tls_close(struct conn_tls *of);
 void conn_tls_free(struct conn_tls *of); /* NULL is allowed. */
+
+/** Whether the handshake is over or not needed, and no bytes wait here in either direction. */
+bool conn_tls_is_idle(const struct conn_tls *of);
+/** Part an idle session from its connection and its loop. It can then be attached or freed. */
+void conn_tls_detach(struct conn_tls *of);
+/** Continue on another connection. False: there is no memory, and the session stays detached. */
+bool conn_tls_attach(struct conn_tls *of, struct conn *conn);
 
 /** Whether the other side does without this. Looks at the first byte that has come. */
 bool conn_tls_is_plain(struct conn_tls *of);

@@ -331,7 +331,7 @@ static void written(struct conn_write *write, enum err err)
         http_conn_close(conn);
     } else if (!conn->request.keep_alive) {
         linger(conn);
-    } else {
+    } else if (!http_move_if_due(conn)) {
         conn->is_reused = true;
         reset_request(conn);
         http_request_begin(conn);
@@ -438,21 +438,14 @@ static void refuse_connection(struct http_conn *conn)
     http_conn_close(conn);
 }
 
-void http_conn_accept(struct http_server *server)
+struct http_conn *http_conn_new(struct http_server *server, unsigned *ret_others)
 {
     static const struct conn_events events = {
         .room = room, .read = read_bytes, .end = end, .closed = closed};
     struct http_conn *conn = calloc(1, sizeof *conn);
-    unsigned max = server->options.connections_max;
-    struct sockaddr_storage from;
-    unsigned open;
 
-    /* Clients that were refused count until they are closed, so a flood of them passes any sum. */
-    if (server->options.admin)
-        max = server->conn_count < HTTP_ADMIN_EXTRA ? UINT_MAX : max + HTTP_ADMIN_EXTRA;
-    server->accept_later = conn == NULL;
     if (conn == NULL)
-        return;
+        return NULL;
     conn->server = server;
     sm_init(&conn->sm, states, HTTP_STATES, HTTP_READING);
     conn->since_ms = uv_now(server->loop);
@@ -464,10 +457,26 @@ void http_conn_accept(struct http_server *server)
         conn->next->link = &conn->next;
     server->conns = conn;
     server->conn_count++;
-    open = atomic_fetch_add_explicit(server->options.connections, 1, memory_order_relaxed);
+    *ret_others = atomic_fetch_add_explicit(server->options.connections, 1, memory_order_relaxed);
     metric_add(METRIC_CONN_OPEN, 1);
-
     conn_init(&conn->conn, server->loop, &events);
+    return conn;
+}
+
+void http_conn_accept(struct http_server *server)
+{
+    unsigned max = server->options.connections_max;
+    struct sockaddr_storage from;
+    struct http_conn *conn;
+    unsigned open;
+
+    /* Clients that were refused count until they are closed, so a flood of them passes any sum. */
+    if (server->options.admin)
+        max = server->conn_count < HTTP_ADMIN_EXTRA ? UINT_MAX : max + HTTP_ADMIN_EXTRA;
+    conn = http_conn_new(server, &open);
+    server->accept_later = conn == NULL;
+    if (conn == NULL)
+        return;
     if (conn_accept(&conn->conn, &server->listener) != ERR_OK) {
         http_conn_close(conn);
         return;

@@ -29,6 +29,7 @@
 #include "node/api/http/gzip.h"
 #include "node/api/http/http_cors.h"
 #include "node/api/http/http_link.h"
+#include "node/api/http/http_move.h"
 #include "node/api/http/http_server.h"
 #include "node/api/http/http_status.h"
 #include "node/write/ingest/ingest.h"
@@ -292,6 +293,7 @@ struct http_conn {
     uint64_t note_ms;        /* From when on the handler `writes` is called again. */
     uint64_t report_ms;      /* From when on a delivery is reported again; 0: none was. */
     struct in6_addr address; /* Of the client. The socket forgets it after a reset. */
+    struct http_streak streak;
     struct writer_timing writer;
     struct http_request request;
     struct http_write write;
@@ -333,6 +335,8 @@ const char *http_server_date(struct http_server *server);
 
 /** Accept the connection that waits at the listener. */
 void http_conn_accept(struct http_server *server);
+/** Add one without a socket, and get the node's number before it. NULL: there is no memory. */
+struct http_conn *http_conn_new(struct http_server *server, unsigned *ret_others);
 /** See http_server_is_receiving(). */
 bool http_conn_is_receiving(const struct http_conn *conn);
 /** Close the connection if it has exceeded a time limit. */

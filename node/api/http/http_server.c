@@ -47,6 +47,13 @@ static uint64_t sweep_period_ms(const struct http_server *server)
     return period_ms < 20 ? 20 : period_ms > 1000 ? 1000 : period_ms;
 }
 
+void http_server_watch(struct http_server *server)
+{
+    if (!uv_is_active((uv_handle_t *)&server->sweeper))
+        (void)uv_timer_start(&server->sweeper, sweep_cb, sweep_period_ms(server),
+                             sweep_period_ms(server));
+}
+
 static void add_pending(struct http_conn *conn)
 {
     if (!list_is_linked(&conn->pending))
@@ -119,9 +126,7 @@ static void connection_waits(struct listener *listener)
     struct http_server *server = CONTAINER_OF(listener, struct http_server, listener);
 
     http_conn_accept(server);
-    if (!uv_is_active((uv_handle_t *)&server->sweeper))
-        (void)uv_timer_start(&server->sweeper, sweep_cb, sweep_period_ms(server),
-                             sweep_period_ms(server));
+    http_server_watch(server);
 }
 
 /* ---- Life ---------------------------------------------------------------------------------- */

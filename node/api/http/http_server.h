@@ -36,6 +36,7 @@
 #include "storage/base/bytes.h"
 
 struct conn;
+struct http_move;
 struct http_server;
 
 struct http_options {
@@ -87,6 +88,9 @@ struct http_handlers {
     void (*status)(void *ctx, const struct access_key *key, struct bytes *json);
     /* Seconds until a write that found no room should come back, 1 or more. NULL: 1. */
     uint32_t (*wait_s)(void *ctx);
+    /* Take a connection, and pass it to http_move_adopt() on the worker that has the shards. NULL:
+     * connections stay. */
+    void (*move)(void *ctx, struct http_move *move);
     const struct http_site *site; /* Static. For the data port. */
     /* Takes the rows; NULL: this is the admin port. */
     struct ingest *ingest;
@@ -109,6 +113,9 @@ MUST_CHECK enum err http_server_new(uv_loop_t *loop, const struct http_options *
  * that lack TLS, and the requests in flight that lack a key, are closed. */
 void http_server_update(struct http_server *server, const struct http_options *options,
                         const struct http_handlers *handlers);
+
+/** Check the time limits of the connections from now on, for as long as there are any. */
+void http_server_watch(struct http_server *server);
 
 /** Let requests that are held ask again (http_site.h), with the next turn of the loop. */
 void http_server_wake(struct http_server *server);

@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "node/api/http/http_move.h"
 #include "node/api/http/http_server.h"
 #include "node/api/ports/ports.h"
 #include "node/api/status/status.h"
@@ -127,6 +128,27 @@ static uint32_t http_wait_s(void *ctx)
     return (throughput_backlog_retry_ms(&worker->node->backlog, worker_now_ms()) + 999) / 1000;
 }
 
+static struct http_server *data_server_of(struct worker *worker);
+
+static void adopt_connection(struct worker *worker, void *move)
+{
+    http_move_adopt(worker->phase == WORKER_CLOSING ? NULL : data_server_of(worker), move);
+}
+
+static void move_connection(void *ctx, struct http_move *move)
+{
+    struct worker *worker = ctx;
+
+    worker_call(worker, &worker->node->workers[0], adopt_connection, move);
+}
+
+/* Whether a query would change threads here, but not on worker 0. */
+static bool is_slower_than_first(const struct worker *worker)
+{
+    return worker->number != 0 && node_owners(worker->node) == 1 &&
+           node_takes_clients(worker->node, 0);
+}
+
 static const struct http_site site = {
     .find_policy = database_list_find,
     .hold = query_memory_hold,
@@ -173,6 +195,7 @@ static struct http_handlers handlers_for(struct worker *worker, bool admin)
         .metrics = http_metrics,
         .status = http_status,
         .wait_s = http_wait_s,
+        .move = is_slower_than_first(worker) ? move_connection : NULL,
         .site = &site,
         .ingest = admin ? NULL : ingest_of(worker),
         .begin_lines = decode_lines_begin,
@@ -240,15 +263,21 @@ static void free_port(struct part *part)
     free(port_of(part));
 }
 
+static const struct part_ops data_ops = {.wake = wake,
+                                         .reconfigure = reconfigure,
+                                         .drain = drain,
+                                         .has_writes = has_writes,
+                                         .has_clients = has_clients,
+                                         .close = close_port,
+                                         .free = free_port};
+
+static struct http_server *data_server_of(struct worker *worker)
+{
+    return port_of(part_find(&worker->parts, &data_ops))->server;
+}
+
 static enum err open_port(struct worker *worker, bool admin)
 {
-    static const struct part_ops data_ops = {.wake = wake,
-                                             .reconfigure = reconfigure,
-                                             .drain = drain,
-                                             .has_writes = has_writes,
-                                             .has_clients = has_clients,
-                                             .close = close_port,
-                                             .free = free_port};
     /* The admin port is not drained, so that operators can watch the shutdown. */
     static const struct part_ops admin_ops = {
         .reconfigure = reconfigure, .close = close_port, .free = free_port};

@@ -1,11 +1,16 @@
 """Small queries stay on the workers, and anything that may take long leaves them. The tests count thread hops."""
 import concurrent.futures
+import contextlib
+import http.client
 import json
+import pathlib
+import urllib.parse
 
 import pytest
 
-from harness import wait_until
+from harness import TIMEOUT, wait_until
 from harness.influxql import Case, last_column, send
+from harness.tls import Pki, configure, settings, uri
 
 SENSORS, ROWS = 12, 288
 DAY = "time >= 0 AND time < 1d"
@@ -129,6 +134,79 @@ def test_raw_rows_of_one_sensor_take_one_scan_and_no_query_thread(site):
 def test_steps_that_may_take_long_run_on_a_query_thread(site, q):
     values, steps, _ = hops(site, q)
     assert values and steps > 0
+
+
+def promql_steps(site, expression, step):
+    """The steps that query threads take for a day of an expression, or for its end if `step` is 0."""
+    node, form = site.nodes[0], {"query": expression, "time": 86100, "start": 0, "end": 86100, "step": step}
+    before = node.metric("millrace_query_thread_steps_total")
+    status, body = node.get(f"/prometheus/d/api/v1/query{'_range' * (step > 0)}?{urllib.parse.urlencode(form)}",
+                            node.http)
+    assert status == 200 and json.loads(body)["data"]["result"], body
+    return node.metric("millrace_query_thread_steps_total") - before
+
+
+@pytest.mark.parametrize("expression, step", [
+    ('t_v{id="s7"}', 0), ("t_v", 0), ('2 * sum(increase(t_v{id=~"s7|s8"}[1h]))', 300)])
+def test_a_small_expression_takes_no_query_thread(site, expression, step):
+    wait_until(lambda: promql_steps(site, expression, step) == 0, "it takes a query thread")
+
+
+@pytest.mark.parametrize("expression, step", [
+    pytest.param("t_v", 300, id="many series"),
+    pytest.param("vector(1)", 10, id="many steps"),
+    pytest.param(" or ".join(['t_v{id="s7"}'] * 7), 300, id="many loads"),
+    pytest.param("+".join(["time()"] * 9), 0, id="many operators"),
+    pytest.param('t_v{id=~"s[7]"}', 0, id="regular expression"),
+    pytest.param('t_v{id="s7"}[1d]', 0, id="raw samples"),
+    pytest.param("sum_over_time(vector(1)[1d:1s])", 0, id="subquery"),
+    pytest.param('count_values("v", t_v{id="s7"})', 300, id="count_values"),
+    pytest.param('label_replace(vector(1), "a", "b", "c", "")', 0, id="label_replace"),
+])
+def test_an_expression_that_may_take_long_takes_a_query_thread(site, expression, step):
+    assert promql_steps(site, expression, step) > 0
+
+
+def bytes_read_by_worker_1(node):
+    task, = (task for task in pathlib.Path(f"/proc/{node.process.pid}/task").glob("*")
+             if (task / "io").exists() and (task / "comm").read_text() == "worker-1\n")
+    return int((task / "io").read_text().split()[1])
+
+
+def is_on_worker_1(node, connection):
+    """Send a long query, and see who reads it."""
+    before = bytes_read_by_worker_1(node)
+    connection.request("POST", "/query?db=d", f"q=SELECT+last(v)+FROM+t&padding={'x' * 8000}",
+                       {"Content-Type": "application/x-www-form-urlencoded"})
+    assert json.load(connection.getresponse())["results"][0]["series"][0]["values"][0][1] == 1.5
+    return bytes_read_by_worker_1(node) - before > 8000
+
+
+@pytest.mark.parametrize("certificate", [None, "client"])
+def test_only_a_lone_reader_moves_to_the_worker_of_the_shards(make_cluster, tmp_path, certificate):
+    def connect_to_worker_1():
+        while True:
+            connection = resources.enter_context(contextlib.closing(
+                http.client.HTTPSConnection("127.0.0.1", node.http, timeout=TIMEOUT, context=pki.context(certificate))
+                if certificate else http.client.HTTPConnection("127.0.0.1", node.http, timeout=TIMEOUT)))
+            if is_on_worker_1(node, connection):
+                return connection
+
+    site, pki = make_cluster(nodes=1), Pki(tmp_path / "pki")
+    node = site.nodes[0]
+    pki.node(1)
+    pki.leaf("client", uri("client/panel"))
+    configure(node, settings(pki, node, "accept"))
+    site.start()
+    node.write("/write?db=d", "t v=1.5 0")
+    with contextlib.ExitStack() as resources:
+        one, other = connect_to_worker_1(), connect_to_worker_1()
+        assert all(is_on_worker_1(node, connection) for connection in [one, other] * 20)
+        assert [is_on_worker_1(node, one) for _ in range(20)] == [True] * 16 + [False] * 4
+        one.request("POST", "/write?db=d", "t v=2.5 1700000000000000000")
+        assert one.getresponse().status == 204
+        assert last_column(node, "d", "SELECT last(v) FROM t") == [2.5]
+        assert node.stop() == 0
 
 
 def test_simultaneous_panels_get_their_own_values(site):

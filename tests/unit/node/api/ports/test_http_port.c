@@ -6,6 +6,7 @@
 #include <stddef.h>
 #include <string.h>
 
+#include "node/api/http/http_move.h"
 #include "node/api/http/http_server.h"
 #include "node/api/ports/ports.h"
 #include "node/api/status/status.h"
@@ -59,6 +60,12 @@ void http_server_update(struct http_server *server, const struct http_options *o
 {
     opened[(max_align_t *)server - server_places] = *options;
     handlers[(max_align_t *)server - server_places] = *with;
+}
+
+void http_move_adopt(struct http_server *server, struct http_move *move)
+{
+    (void)move;
+    (void)did(server == (struct http_server *)&server_places[0] ? 'M' : server == NULL ? 'X' : 'A');
 }
 
 void http_server_wake(struct http_server *server)
@@ -305,4 +312,33 @@ Test(http_port, the_worker_waits_until_each_server_has_closed)
     for (unsigned i = closes; i-- > 0;)
         http_ends[i](http_end_ctx[i]);
     cr_assert_eq(worker.closing, 0);
+}
+
+Test(http_port, connections_move_only_to_a_worker_that_has_all_shards_and_takes_clients)
+{
+    static const struct {
+        uint32_t number, workers, shards;
+        bool moves;
+    } cases[] = {{1, 2, 4, true}, {0, 2, 4, false}, {1, 2, 8, false}, {1, 8, 4, false}};
+
+    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+        worker.number = cases[i].number;
+        node.worker_count = cases[i].workers;
+        node.shards = cases[i].shards;
+        servers = 0;
+        cr_assert_eq(http_port_open(&worker), ERR_OK);
+        cr_assert_eq(handlers[0].move != NULL, cases[i].moves);
+    }
+}
+
+Test(http_port, a_worker_that_is_closing_drops_a_connection_that_moves_to_it)
+{
+    node.workers = &worker; /* It plays both parts. */
+    node.worker_count = 2;
+    worker.number = 1;
+    cr_assert_eq(http_port_open(&worker), ERR_OK);
+    handlers[0].move(&worker, NULL);
+    worker.phase = WORKER_CLOSING;
+    handlers[0].move(&worker, NULL);
+    cr_assert_str_eq(order, "hMX");
 }
