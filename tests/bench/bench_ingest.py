@@ -187,9 +187,9 @@ class Site(Server):
         for node in others:
             self.set_up(node, "join", token_in(output))
         must(first.run("cluster", "wait"))
-        token = wait_success(lambda: first.run("token", "add", "devices", "--role", "reader,writer")).strip()
+        self.token = wait_success(lambda: first.run("token", "add", "devices", "--role", "reader,writer")).strip()
         self.ca = first.config.parent / "tls/ca.crt"
-        self.address += ["--tls-ca", self.ca, "--token", token]
+        self.address += ["--tls-ca", self.ca, "--token", self.token]
         wait_until(lambda: has_preferred_leaders(first), "the preferred leaders do not take over", pause_max=0.5)
 
     def groups(self) -> list[tuple[int, int]]:

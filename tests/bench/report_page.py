@@ -9,6 +9,7 @@ from typing import Any, NamedTuple, Sequence, Union
 
 from queries.loads import LOADS
 from report_jobs import JOBS_SECTION, Jobs
+from report_latency import LATENCY, Latency
 from report_text import (MARGIN, OWN, PEERS, SINGLE, TITLES, WRITE_TITLES, Block, Contest, Table, caption, extremes,
                          listed, markdown, marked, ms, number, ranked, rate, replaced, score, with_headline,
                          with_section)
@@ -230,8 +231,8 @@ class Mixed:
         return text
 
 
-ALONE: dict[str, Union[type[Transactions], type[Tsbs], type[Shapes], type[Mixed], type[Jobs]]] = {
-    TRANSACTIONS: Transactions, TSBS: Tsbs, SHAPES: Shapes, MIXED: Mixed, JOBS_SECTION: Jobs}
+ALONE: dict[str, Union[type[Transactions], type[Tsbs], type[Shapes], type[Latency], type[Mixed], type[Jobs]]] = {
+    TRANSACTIONS: Transactions, TSBS: Tsbs, SHAPES: Shapes, LATENCY: Latency, MIXED: Mixed, JOBS_SECTION: Jobs}
 
 
 class Report:
@@ -403,9 +404,9 @@ class Report:
             day then takes more than the table shows."""]
 
     def page(self) -> str:
-        first, tsbs, shapes, mixed, jobs = (passage.section() for passage in self.alone.values())
+        first, tsbs, shapes, latency, mixed, jobs = (passage.section() for passage in self.alone.values())
         return markdown([*self.environment(), *first, *tsbs, *self.writes(), *shapes, *self.failover(),
-                         *self.quiet_site(), *self.query_times(), *mixed, *jobs, *self.disk_space()])
+                         *self.quiet_site(), *self.query_times(), *latency, *mixed, *jobs, *self.disk_space()])
 
     def queries_csv(self) -> str:
         text = io.StringIO()

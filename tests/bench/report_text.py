@@ -118,8 +118,10 @@ def replaced(text: str, pattern: str, passage: str, path: str) -> str:
     return text
 
 
-def with_section(page: str, blocks: Sequence[Block]) -> str:
-    """Replace the section of the page whose heading is the first block."""
+def with_section(page: str, blocks: Sequence[Block], before: str = "") -> str:
+    """Replace the section of the page whose heading is the first block. A new one goes `before` another heading."""
+    if before and f"\n{blocks[0]}\n" not in page:
+        return replaced(page, rf"(?<=\n){before}\n", markdown([*blocks, before]), "The benchmark page")
     return replaced(page, rf"(?<=\n){blocks[0]}\n.*?(?=\n## )", markdown(blocks), "The benchmark page")
 
 

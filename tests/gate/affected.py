@@ -99,7 +99,7 @@ SUBJECTS = {
     "node/deliveries": "operate/senders operate/week",
     "node/package": "operate/certificates start/install start/orchestrated",
     "node/query": "query/cancel query/follower_scans query/influxql query/many_series query/promql query/query_* "
-                  "query/unknown_names",
+                  "query/latest_values query/unknown_names",
     "node/query/influxql": "query/command query/grafana query/influxql* query/counters query/plant_model "
                            "query/field_types query/patterns query/random_queries query/slips query/unknown_names",
     "node/query/metric_names": "query/promql_names query/prometheus_api write/prometheus",
@@ -118,7 +118,7 @@ SUBJECTS = {
     "node/write": "concepts/types write/line_ports write/many_tables write/opentelemetry write/prometheus "
                   "write/reasons write/times write/workers",
     "node/write/mqtt": "clients/crowd write/mqtt_* write/sparkplug",
-    "tests/bench": "clients/benchmark_jobs start/benchmark_page",
+    "tests/bench": "clients/benchmark_jobs clients/small_requests start/benchmark_page",
     "tests/gate": "gate/*",
     "tests/golden/sites": "operate/stored_sites",
     "tests/harness": "start/harness",

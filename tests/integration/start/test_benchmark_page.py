@@ -88,6 +88,23 @@ def test_only_the_passage_on_jobs_changes(passages):
     assert "this run lacks Prometheus" in " ".join(page.Jobs({**SETUP, "peers": {}}, figures).page(old).split())
 
 
+def test_the_passage_on_latency_is_added_once_and_then_replaced(passages):
+    page = importlib.import_module("report_latency")
+
+    def with_echo(text, echo_us):
+        found = dict.fromkeys(page.REQUESTS, {"p50_us": 120, "p99_us": 1234}) | {
+            "echo": {"p50_us": echo_us, "p99_us": 50}, "sync": {"p50_us": 40, "p99_us": 90}}
+        return page.Latency(SETUP, {page.PLAIN: found, page.TLS: found}).page(text)
+
+    old = "# Benchmarks\n\n## Queries under write load\n\nText.\n"
+    new = with_echo(old, 10)
+    assert with_echo(with_echo(old, 20), 10) == new
+    assert new.startswith("# Benchmarks\n\n## Small requests\n") and new.endswith(old.removeprefix("# Benchmarks"))
+    assert "| The same by a PromQL selector | 120 µs | 1,230 µs | 12.0 | 120 µs |" in new
+    assert "| A row over HTTP, to three nodes | 120 µs | 1,230 µs | 2.0 | 120 µs |" in new
+    assert with_echo((ROOT / check_figures.PAGE).read_text(), 10).count("## Small requests") == 1
+
+
 def test_a_page_without_the_passage_is_an_error(passages):
     with pytest.raises(SystemExit, match="has 0 passages"):
         passages.page("# Benchmarks\n")
