@@ -110,11 +110,12 @@ class Inspection:
     def check_applied_once(self) -> None:
         """A row that is applied twice overwrites itself, but its shard counts it twice. That is allowed only for an
         MQTT message that a node has retried before its PUBACK (node/write/mqtt/mqtt_inbox.h)."""
-        if any("mqtt: writes are delayed" in line for node in self.site.data_nodes for line in node.log_lines()):
-            return
+        lines = [line for node in self.site.data_nodes for line in node.log_lines()]
+        has_retried = any("mqtt: writes are delayed" in line for line in lines)
+        retried = self.world.ledger.rows_sent("mqtt") if has_retried else 0
         shards = [shard for node in self.site.data_nodes for shard in node.status()["shards"] if shard["hosted"]]
         applied, sent = sum({shard["shard"]: shard["rows"] for shard in shards}.values()), self.world.ledger.rows_sent()
-        if applied > sent:
+        if applied > sent + retried:
             self.world.findings.add("applied twice", f"{sent} rows were sent, and {applied} applied")
 
     # ---- The gateway ----

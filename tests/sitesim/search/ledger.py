@@ -81,8 +81,9 @@ class Ledger:
         for time in operation.times:
             self.series[operation.series][time].history.append(operation)
 
-    def rows_sent(self) -> int:
-        return sum(len(each.times) for each in self.operations if each.value is not None)
+    def rows_sent(self, client: Optional[str] = None) -> int:
+        return sum(len(each.times) for each in self.operations
+                   if each.value is not None and client in (None, each.client))
 
     def wrong_rows(self, series: str, found: Rows) -> Iterator[WrongRow]:
         """Check a linearizable read of a whole series, during which none of its operations began or ended."""
