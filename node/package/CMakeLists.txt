@@ -37,6 +37,7 @@ foreach(file CHANGELOG.md SECURITY.md ansible/CHANGELOG.md ansible/README.md cli
         COMPONENT daemon)
 endforeach()
 install(FILES ${PROJECT_SOURCE_DIR}/docs/example.c ${PROJECT_SOURCE_DIR}/docs/example_report.c
+    ${PROJECT_SOURCE_DIR}/docs/example.rs
     DESTINATION share/doc/libmillrace-dev/examples COMPONENT development)
 
 find_package(Python3 REQUIRED COMPONENTS Interpreter)

@@ -164,7 +164,7 @@ FLEET = [fleet(f"fleet-{name}", f"-k '{files}'", PACKAGES) for name, files in (
     ("restores", "test_restored_hosts.py"),
     ("others", "not (test_playbooks.py or test_growth.py or uplinks.py or test_years.py or test_ways_back.py "
                "or test_restored_hosts.py)"))]
-FOR_CLIENTS = "test agents arrow browser clients devices guest prometheus python spark targets webhooks"
+FOR_CLIENTS = "test agents arrow browser clients devices guest prometheus python rust spark targets webhooks"
 BROWSER_FILES = [f"tests/clients/test_{name}.py" for name in (
     "wall_display", "dashboards", "web_ui", "web_alarms", "web_alarm_cases", "web_charts", "web_drawing",
     "web_panels", "web_states", "web_webhooks")]
@@ -172,6 +172,7 @@ CLIENTS = clusters("clients", "checked", "tests/clients", "not stock", purposes=
 BROWSER = clusters("browser", "checked", " ".join(BROWSER_FILES), "sweep", purposes="test browser", wants=())
 OTHER_CLIENTS = clusters("other-clients", "checked", " --ignore ".join(["tests/clients", *BROWSER_FILES]),
                          "sweep", purposes=FOR_CLIENTS)
+RUST = pytest("rust", "checked", "tests/clients/test_rust.py", jobs=1, purposes="test rust")
 CROWD = pytest("crowd", "checked", "tests/clients/test_crowd.py -rP", purposes="test guest", timeout=3 * 3600,
                environment='CROWD_DEVICES="${CROWD_DEVICES:-1000000}"')
 OPCUA = pytest("opcua", "checked", "tests/opcua -rP", purposes="test node-opcua asyncua")
@@ -239,7 +240,7 @@ SWEEPS: dict[str, list[Stage]] = {
     "deploy": [
         *((f"real hosts: {step.name.removeprefix('fleet-')}", [step]) for step in FLEET),
         ("the stage kubernetes", [KUBERNETES]),
-        ("other projects' clients and servers", [OTHER_CLIENTS]),
+        ("other projects' clients and servers, and the example in Rust", [OTHER_CLIENTS, RUST]),
         ("the stage sql", [SQL, SQL_VERSIONS, BI]),
         ("the stages opcua and embedded", [OPCUA, EMBEDDED]),
         ("the web UI in Chromium", [BROWSER]),

@@ -162,6 +162,7 @@ for purpose in "$@"; do
         install_ntfy ;;
     proxies) more="squid tinyproxy-bin" ;;
     agents) more="haproxy prometheus" ;;
+    rust) more=$(command -v rustc >/dev/null || echo rustc) ;; # That of rustup will do.
     guest) more="busybox qemu-system-x86" ;;
     prometheus) more="prometheus prometheus-alertmanager prometheus-node-exporter python3-numpy" ;;
     python) more="git make libpython3-dev python3-influxdb python3-pandas python3-pip python3-pytest
@@ -185,7 +186,7 @@ for purpose in "$@"; do
         install_asyncua ;;
     kubernetes) more="iproute2 libcoap3-bin openssl python3-pytest python3-yaml"
         install_kubernetes ;;
-    *) echo "$purpose: unknown; known are build, quickstart, style, quick, package, wheel, extension, arm64, armhf, riscv64, test, lint, inspect, trees, emulated-trees, debian, clients, drivers, devices, python, agents, proxies, guest, prometheus, webhooks, targets, browser, embedded, fleet, new-ansible, soak, arrow, spark, superset, node-opcua, asyncua, kubernetes" >&2
+    *) echo "$purpose: unknown; known are build, quickstart, style, quick, package, wheel, extension, arm64, armhf, riscv64, test, lint, inspect, trees, emulated-trees, debian, clients, drivers, devices, python, rust, agents, proxies, guest, prometheus, webhooks, targets, browser, embedded, fleet, new-ansible, soak, arrow, spark, superset, node-opcua, asyncua, kubernetes" >&2
         exit 2 ;;
     esac
     packages="$packages $more"

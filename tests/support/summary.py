@@ -32,6 +32,7 @@ MAY_SKIP = re.compile("|".join((
     r"(asan|coverage)-clusters.*\btest_install\.",  # What is shipped is not instrumented.
     r"asan-clusters.*\btest_sql_command\.",  # An ordinary PostgreSQL cannot load a sanitized extension.
     r"\btest_doctor\.",  # One needs a block device, which a container does not have.
+    r"-clusters.*\btest_rust\.",  # The gate installs no Rust. The step rust does, and must not skip.
     r"debian .*\.TestArm64\.",  # Only amd64 has a cross build.
 )))
 
