@@ -10,7 +10,7 @@
 
 static const char usage[] =
     "millrace webhook test NAME      send a test alert, and print the response\n"
-    "millrace webhook dismiss NAME   forget lost notifications, or the queue of a removed webhook\n"
+    "millrace webhook dismiss NAME   forget lost notifications, or the queue of a removed file\n"
     "\n" CLI_SITE_HELP "  --resolved              test: send the alert as resolved\n"
     "\n"
     "The node that evaluates the rules sends the test. Store a webhook with millrace config put\n"

@@ -73,7 +73,7 @@ static enum err add_secret(const struct webhook_job *self, const struct webhook_
                            enum webhook_secret secret, struct change *change)
 {
     bool was_used = old != NULL && webhook_form_uses(old, secret);
-    bool is_used = self->op == WEBHOOK_OP_PUT && webhook_form_uses(&self->form, secret);
+    bool is_used = webhook_form_uses(&self->form, secret);
     struct slice body = self->form.secrets[secret];
 
     if (is_used && body.size == 0 && (!was_used || webhook_form_has_secrets(&self->form)))
@@ -107,10 +107,11 @@ static enum err send_change(struct webhook_job *self, struct job_env *env,
     if (err == ERR_OK && old != NULL && found != ERR_OK && self->op == WEBHOOK_OP_PUT)
         err = err_set(ERR_INVALID, "%s has settings of its own; change it with millrace config",
                       self->document);
-    for (enum webhook_secret secret = 0; secret < WEBHOOK_SECRETS && err == ERR_OK; secret++)
-        err = add_secret(self, found == ERR_OK ? &form : NULL, secret, &change);
-    if (self->op == WEBHOOK_OP_PUT)
+    if (self->op == WEBHOOK_OP_PUT) {
+        for (enum webhook_secret secret = 0; secret < WEBHOOK_SECRETS && err == ERR_OK; secret++)
+            err = add_secret(self, found == ERR_OK ? &form : NULL, secret, &change);
         webhook_form_put(name_of(self->document), &self->form, &text);
+    }
     change.edits[0] = (struct config_edit){.edit = {.name = slice_from_text(self->document),
                                                     .body = bytes_text(&text),
                                                     .drop = self->op == WEBHOOK_OP_DROP},

@@ -5,9 +5,9 @@
  *     a change   {"changed": true}
  *     a test     {"delivered": false, "status": 404, "error": "HTTP status 404: check the URL ..."}
  *
- * A change first reads the webhook, to learn which secrets are its own. It then stores or drops the
- * document and those secrets in one entry. A webhook that the web UI has not written has the format
- * "custom". It can be tested and dropped, which leaves its secrets.
+ * A change first reads the webhook, to learn which secrets are its own. It then stores the
+ * document and those secrets in one entry. The leader drops them together (config_change.h). A
+ * webhook that the web UI has not written has the format "custom". It can be tested and dropped.
  *
  * PERMISSIONS  Only an authenticated admin. Whoever can store a webhook can make a node send
  *              requests to any address, so a site without authentication refuses everybody.

@@ -14,9 +14,9 @@
  * alert has fired. The rule must not overwrite them meanwhile. Each *observation* that changes a
  * queue therefore has a number, for which the rule's next evaluation waits.
  *
- * A queue whose webhook this node lacks is an *orphan*. It keeps collecting and is reported, since
- * a file may just be missing here. It is dropped when an admin dismisses it, or when its document
- * was dropped and nothing is undelivered.
+ * The entry that drops a stored webhook also drops its queue (config_change.h). Any other queue
+ * whose webhook this node lacks is an *orphan*. It keeps collecting and is reported until an admin
+ * dismisses it, since a file may just be missing here.
  *
  * Thread   That of worker 0.
  */

@@ -2,9 +2,11 @@
 
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 
 #include "client/common/net/site_key.h"
 #include "client/common/protocol/webhook_document.h"
+#include "node/rules/evaluate/rule_set.h"
 #include "node/rules/notify/webhook_form.h"
 #include "node/site/authority/authority.h"
 #include "node/site/config/config_guard.h"
@@ -17,15 +19,18 @@
 #define BARRIER      DOCUMENT_SITE "undo-barrier"
 #define BARRIER_UNDO "undo"
 
-enum { ENCRYPT_LINE_MS = 60000 };
+enum { ENCRYPT_LINE_MS = 60000, PARTS_MAX = RULE_WEBHOOKS_MAX * (1 + WEBHOOK_SECRETS) };
 
 /* The edits that have an effect. */
 struct draft {
     struct node *node;
     const struct documents *stored;
-    struct document_edit *edits; /* Owned. It has space for the barrier too. */
+    struct document_edit *edits; /* Owned. It has space for the parts and the barrier too. */
     struct bytes *encrypted;     /* Owned. By edit: the body, if it is encrypted. */
     uint32_t count;
+    /* The names of the documents that are dropped as parts of webhooks. */
+    char parts[PARTS_MAX][DOCUMENT_NAME_MAX + 1];
+    uint32_t part_count;
     bool has_conflict, has_history;
 };
 
@@ -134,6 +139,44 @@ static enum err add_edit(struct draft *draft, const struct config_edit *item)
     return err;
 }
 
+/* What the client's own request names is left to it. */
+static void drop_part(struct draft *draft, const struct config_request *request, const char *name)
+{
+    for (uint32_t i = 0; i < request->count; i++) {
+        if (slice_is(request->edits[i].edit.name, name))
+            return;
+    }
+    if (documents_find(draft->stored, slice_from_text(name)) == NULL ||
+        draft->part_count == PARTS_MAX)
+        return;
+    memcpy(draft->parts[draft->part_count], name, strlen(name) + 1);
+    draft->edits[draft->count++] = (struct document_edit){
+        .name = slice_from_text(draft->parts[draft->part_count++]), .drop = true};
+}
+
+static enum err drop_parts(struct draft *draft, const struct config_request *request,
+                           const struct document *webhook)
+{
+    const struct documents_change change = {.edits = draft->edits, .count = draft->count};
+    const char *name = webhook->name + strlen(CONFIG_WEBHOOKS);
+    char part[DOCUMENT_NAME_MAX + 1];
+    struct webhook_form form;
+    enum err found = webhook_form_find(name, document_body(webhook), &form);
+
+    if (found == ERR_NO_MEMORY)
+        return found;
+    for (enum webhook_secret secret = 0; found == ERR_OK && secret < WEBHOOK_SECRETS; secret++) {
+        webhook_form_secret_name(name, secret, part);
+        if (webhook_form_uses(&form, secret) &&
+            config_guard_check_unused(draft->node, draft->stored, &change, slice_from_text(part)) ==
+                ERR_OK)
+            drop_part(draft, request, part);
+    }
+    (void)snprintf(part, sizeof part, META_SERVICE_QUEUES "%.*s", RULE_WEBHOOK_NAME_MAX, name);
+    drop_part(draft, request, part);
+    return ERR_OK;
+}
+
 /* `settings` is the memory for those of the outcome. */
 static enum err check_whole(struct draft *draft, unsigned flags, struct bytes *settings,
                             struct config_outcome *outcome)
@@ -184,7 +227,7 @@ enum err config_change_serve(struct node *node, struct slice client,
 {
     struct draft draft = {.node = node,
                           .stored = &meta_state(node->meta)->documents,
-                          .edits = calloc(change->count + 1, sizeof *draft.edits),
+                          .edits = calloc(change->count + PARTS_MAX + 1, sizeof *draft.edits),
                           .encrypted = calloc(change->count + 1, sizeof *draft.encrypted)};
     enum err err = ERR_OK;
 
@@ -194,6 +237,10 @@ enum err config_change_serve(struct node *node, struct slice client,
     }
     for (uint32_t i = 0; i < change->count && err == ERR_OK; i++)
         err = add_edit(&draft, &change->edits[i]);
+    for (uint32_t i = 0; i < draft.count && err == ERR_OK; i++) {
+        if (draft.edits[i].drop && slice_starts_with(draft.edits[i].name, CONFIG_WEBHOOKS))
+            err = drop_parts(&draft, change, documents_find(draft.stored, draft.edits[i].name));
+    }
     if (err == ERR_OK)
         err = respond(&draft, client, change->flags, request);
     for (uint32_t i = 0; i < change->count; i++)

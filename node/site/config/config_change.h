@@ -7,6 +7,8 @@
  * INVARIANTS  Nothing is proposed unless all edits pass. The site's own records (DOCUMENT_SITE) are
  *             never edited for a client. A secret is encrypted before it is proposed, and so is a
  *             webhook (webhook_document.h).
+ * WEBHOOKS    The entry that drops a webhook also drops its queue, and the secrets that the web UI
+ *             has made for it unless another document uses them. A successor inherits nothing.
  * Thread      Worker 0.
  */
 #ifndef NODE_SITE_CONFIG_CONFIG_CHANGE_H

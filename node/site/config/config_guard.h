@@ -19,6 +19,12 @@ struct node;
 MUST_CHECK enum err config_guard_check(const struct node *node, const struct documents *stored,
                                        const struct documents_change *change);
 
+/** Fail with ERR_INVALID if a document uses the secret secrets/NAME after a change. */
+MUST_CHECK enum err config_guard_check_unused(const struct node *node,
+                                              const struct documents *stored,
+                                              const struct documents_change *change,
+                                              struct slice name);
+
 /** For a dry run of a valid change: append the settings of struct config_outcome, and get its
  * `demands`. ERR_NO_MEMORY. */
 MUST_CHECK enum err config_guard_explain(const struct node *node, const struct documents *stored,

@@ -1,6 +1,7 @@
 """/page/webhooks on a managed site. tests/clients/test_web_webhooks.py has the page itself."""
 import http.client
 import json
+import re
 import threading
 
 import pytest
@@ -83,6 +84,17 @@ def test_the_name_of_an_alarm_is_plain_text_after_its_database(site):
         assert [body.decode() for *_, body in phone.accepted] == ["temp of oven is 300, above 250.", ended]
         assert teams.messages()[1]["attachments"][0]["content"]["body"][1]["inlines"][0]["text"] == ended
         assert [save(site, each)[0] for each in ("phone", "teams")] == [200, 200]
+
+
+def test_the_cli_drops_a_webhook_with_its_secrets_unless_another_uses_them(site):
+    assert save(site, "gone", url="http://127.0.0.1:1", login="token", token="mine")[0] == 200
+    site.admin("config", "put", "webhooks/copy", "-", data="url: {secret: webhook-gone-url}")
+    site.admin("config", "drop", "webhooks/gone")
+    assert re.findall(r"\S*gone\S*", site.admin("config", "list")) == ["secrets/webhook-gone-url"]
+    site.admin("config", "drop", "webhooks/copy", "secrets/webhook-gone-url")
+    assert save(site, "gone", url="http://127.0.0.1:1", login="token", token="new")[0] == 200
+    site.admin("config", "drop", "webhooks/gone", "secrets/webhook-gone-url")
+    assert "gone" not in site.admin("config", "list")
 
 
 def test_a_test_outlives_its_browser_and_its_webhook_and_ends_with_the_node(site):

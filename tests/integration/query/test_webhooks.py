@@ -139,6 +139,36 @@ def test_the_queue_survives_a_restart_and_a_node_that_lacks_the_file(make_cluste
         wait_until(lambda: counts(node, "phone") is None, node.tail)
 
 
+@pytest.mark.parametrize("then", ["nothing", pytest.param("restart", marks=pytest.mark.extra),
+                                  pytest.param("failover", marks=pytest.mark.extra)])
+def test_a_dropped_webhook_leaves_nothing_to_its_successor(make_cluster, tmp_path, then):
+    with Hook() as broken, Hook() as hook:
+        broken.respond = lambda body: (500, b"")
+        cluster = make_cluster(nodes=3 if then == "failover" else 1, shards=1, workers=1, settings=files(tmp_path))
+        first = evaluator(cluster.start().nodes)
+        node = next((each for each in cluster.nodes if each is not first), first)
+        put(node, "webhooks/phone", {"url": broken.url})
+        heat(node, over=300, lasting=300)
+        wait_until(lambda: "status 500" in problem(node, "phone"), first.tail)
+        heat(node, over=20)
+        wait_until(lambda: counts(first, "phone")["waiting"] == 3, first.tail)
+
+        must(node.run("config", "drop", "webhooks/phone"))
+        if then != "nothing":
+            first.kill()
+            if then == "failover":
+                evaluator(cluster.nodes)
+            first.start()
+            first.wait_ready()
+            second = evaluator(cluster.nodes)
+            wait_until(lambda: counts(second, "phone") is None and not problem(node, "phone"), second.tail)
+        put(node, "webhooks/phone", {"url": hook.url})
+        wait_until(lambda: hook.told("lasting"), node.tail)
+        heat(node, lasting=20)
+        wait_until(lambda: hook.told("lasting") == BOTH and not problem(node, "phone"), node.tail)
+        assert not hook.told("over")
+
+
 def test_the_same_rule_in_two_databases_makes_two_alerts(make_cluster, tmp_path):
     with Hook() as hook:
         cluster = make_cluster(nodes=1, shards=1, workers=1, settings=files(tmp_path, phone={"url": hook.url}))
