@@ -10,6 +10,8 @@ from typing import Any, Iterator
 import pytest
 
 from harness import ROOT, Cluster, must, wait_until
+from harness.managed import ManagedSite, strict_context
+from harness.tls import Pki
 from harness.webhooks import Hook, put
 from .tools import daemon, node_modules, require
 
@@ -87,6 +89,29 @@ def test_ntfy_gets_the_example_a_json_body_and_a_header(node, tmp_path, port):
                          for each in get(f"{url}/{topic}/json?poll=1")] for topic in ("plant-alarms", "json", "header")}
     assert found == {"plant-alarms": [("OvenHot is firing", SUMMARY, 4), ("OvenHot is resolved", SUMMARY, 2)],
                      "json": [(OVEN, SUMMARY, 5)] * 2, "header": [(SUMMARY.replace("\n", " "), "x", None)]}, found
+
+
+def test_ntfy_with_https_gets_the_name_of_an_alarm_in_any_script(tmp_path, port):
+    """The webhook is that of the web UI, which trusts the system's CAs and puts the name into a header."""
+    require("webhooks", NTFY)
+    name, pki = "Kühlhaus Süd – 温度 🔥", Pki(tmp_path / "pki")
+    pki.node(1)
+    (tmp_path / "ntfy.yml").write_text(json.dumps({
+        "listen-http": f"127.0.0.1:{port}", "listen-https": f"127.0.0.1:{port + 1}", "log-level": "warn",
+        "cert-file": str(pki.path("node1.crt")), "key-file": str(pki.path("node1.key"))}))
+    with server(port + 1, NTFY, "serve", "--config", tmp_path / "ntfy.yml"), \
+            ManagedSite(tmp_path / "site", shards=1) as site:
+        node = site.found(environment={"SSL_CERT_FILE": str(pki.path("ca.crt"))})
+        node.context = strict_context(site.ca.read_text())
+        headers = {"X-Requested-With": "millrace", "Authorization": "Token " + site.new_token("root")}
+        site.admin("write", "-", "--db", "plant", data="oven temp=300\n")
+        for path, body in {
+                "webhooks?name=phone": {"url": f"https://127.0.0.1:{port + 1}/alarms", "format": "ntfy"},
+                "alarms?id=a": {"name": name, "database": "plant", "table": "oven", "field": "temp",
+                                "condition": "above", "limit": 250}}.items():
+            assert node.post(f"/page/{path}&base=0", json.dumps(body).encode(), headers)[0] == 200
+        message, = wait_until(lambda: get(f"http://127.0.0.1:{port}/alarms/json?poll=1"), node.tail)
+    assert (message["title"], message["message"]) == (f"plant: {name} is firing", "temp of oven is 300, above 250.")
 
 
 def test_npm_node_red_gets_objects(node, tmp_path, port):

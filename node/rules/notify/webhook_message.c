@@ -16,6 +16,9 @@
 #include "storage/text/number_text.h"
 #include "storage/text/quoted_text.h"
 
+/* The form of the web UI lacks this key, so the advice says where it is. */
+#define SET_EXPECT "use millrace config to set expect"
+
 enum { STATUS, ANNOTATIONS, STARTS_AT, ENDS_AT, GENERATOR_URL, FINGERPRINT, MEMBERS };
 
 /* A message while its request is written. */
@@ -434,18 +437,19 @@ static enum err guess(struct slice request, const struct http_transfer_response 
 
     if (status / 100 == 3)
         return err_set(ERR_NOT_FOUND,
-                       "HTTP status %d, as from a proxy that asks for a login; if the receiver "
-                       "confirms with this redirect, set expect to a part of its path",
+                       "HTTP status %d, as from a proxy that asks for a login: check the URL; if "
+                       "the receiver confirms with this redirect, " SET_EXPECT " to a part of its "
+                       "path",
                        status);
     if (webhook_response_is_page(response))
         return err_set(ERR_NOT_FOUND,
-                       "HTTP status %d with a web page, as from a proxy that asks for a login; if "
-                       "that is the receiver's response, set expect",
+                       "HTTP status %d with a web page, as from a proxy that asks for a login: "
+                       "check the URL; if that is the receiver's response, " SET_EXPECT,
                        status);
     if (webhook_response_is_error(response, request))
         return err_set(ERR_NOT_FOUND,
                        "HTTP status %d with an error in JSON, which millrace webhook test shows; "
-                       "if it means success, set expect",
+                       "if it means success, " SET_EXPECT,
                        status);
     if (response->is_cut && (response->body.size == 0 || slice_starts_with(response->body, "{")))
         return err_set(ERR_NOT_FOUND, "HTTP status %d, but the response was cut off", status);
@@ -468,7 +472,8 @@ enum err webhook_message_check(const struct webhook_target *target, struct slice
                        "whether a proxy asks for a login",
                        status);
     if (status == 400 || status == 413 || status == 422 || status == 431)
-        return err_set(ERR_INVALID, "HTTP status %d: check the body and the headers", status);
+        return err_set(ERR_INVALID, "HTTP status %d: check the format, or the body and the headers",
+                       status);
     if (status == 429)
         return err_set(ERR_BUSY, "HTTP status 429: the receiver limits the rate of messages");
     if (status == 407)

@@ -512,8 +512,8 @@ static bool is_hopeless(const struct webhook_queue *queue, uint32_t at,
     if (outcome == WEBHOOK_REJECTED && episode->rejections >= WEBHOOK_REJECTIONS_MAX &&
         holds_up(queue, at)) {
         (void)err_set(ERR_INVALID,
-                      "the receiver kept rejecting a message about %s: check the webhook's body "
-                      "and headers",
+                      "the receiver kept rejecting a message about %s: check the webhook's format, "
+                      "or its body and headers",
                       quote(name_of(episode)).text);
         return true;
     }
@@ -522,7 +522,7 @@ static bool is_hopeless(const struct webhook_queue *queue, uint32_t at,
         return false;
     (void)err_set(ERR_IO,
                   "no response confirmed a message about %s: see one with millrace webhook test, "
-                  "and set expect if it means success",
+                  "and if it means success, use millrace config to set expect",
                   quote(name_of(episode)).text);
     return true;
 }
