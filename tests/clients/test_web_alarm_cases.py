@@ -1,13 +1,14 @@
 """Alarms in the web UI with odd names, values and timing, in Chromium."""
 import json
 import time
+import urllib.parse
 
 import pytest
 
 from harness import Cluster, must, wait_until
 from .browser import Browser
 from .panels import IN_RANGE, chart, settle, store, value
-from .test_web_alarms import alarms, confirm, enter
+from .test_web_alarms import alarms, confirm, enter, shoot
 
 pytestmark = pytest.mark.sweep
 # Requests whose URL has the first argument wait for `release()`, and then fail. Others pass.
@@ -41,10 +42,16 @@ def add_alarm(browser: Browser, node, db: str, field: str) -> None:
     browser.click("#add-alarm")
 
 
-def edit_alarm(browser: Browser, node, name: str) -> None:
+def click_in_alarm(browser: Browser, node, name: str, text: str) -> None:
+    """Click a button of one alarm, whether that is open or not, and agree to any question."""
     browser.open(node, "/#alerts")
-    browser.value("[...arguments[0].querySelectorAll('button')].find(e => e.textContent == 'Edit alarm').click()",
-                  browser.find(".rule", name))
+    browser.value("(window.confirm = () => true) && "
+                  "[...arguments[0].querySelectorAll('button')].find(e => e.textContent == arguments[1]).click()",
+                  browser.find(".rule", name), text)
+
+
+def edit_alarm(browser: Browser, node, name: str) -> None:
+    click_in_alarm(browser, node, name, "Edit alarm")
 
 
 def save(browser: Browser) -> None:
@@ -190,6 +197,140 @@ def test_a_series_whose_tag_is_not_utf8_can_be_dismissed(browser, make_cluster):
     must(node.run("config", "drop", "rules/quiet.alarm"))
     put_alarm(node, **{**stored, "name": "again"})
     wait_until(lambda: firing() == [{"hall": "West"}], firing)
+
+
+def hurry(node, name: str) -> None:
+    """Let an alarm be evaluated five times a second."""
+    path = f"rules/{name}.alarm"
+    must(node.run("config", "put", path, "-", data=must(node.run("config", "get", path)).replace("10s", "200ms")))
+
+
+def entry_of(node, name: str) -> dict:
+    return next(each for each in json.loads(node.request(node.http, "/page/alarms")[1])["alarms"] if each["id"] == name)
+
+
+def wait_state(node, name: str, state: str) -> None:
+    wait_until(lambda: entry_of(node, name)["state"] == state, lambda: entry_of(node, name))
+
+
+def rows_of(browser: Browser, node, name: str, state: str) -> list[list[str]]:
+    """The cells of the active alerts and of the history of an alarm."""
+    browser.open(node, "/#alerts")
+    browser.see(".rule summary", state + name)
+    return browser.value("[...arguments[0].querySelectorAll('tr:has(td)')].map(row => [...row.cells]"
+                         ".map(cell => cell.textContent))", browser.find(".rule", name))
+
+
+def test_an_alarm_covers_exactly_the_series_that_are_shown(browser, node):
+    node.write("/write?db=hall", "".join(f"press,hall={'ab'[n % 2]},machine=m{n} bar=300,mode=1i\n" for n in range(50)))
+    browser.open(node, "/#db=hall")
+    browser.click("#schema .item", "bar")
+    browser.click("#schema summary", "machine")
+    for machine in "m1", "m4":
+        browser.click(f"#schema [aria-label='Show {machine} in the chart']")
+    browser.click("#add-alarm")
+    enter(browser, "limit", "250")
+    browser.see("#preview-text", "It watches 2 series")
+    shoot(browser, "alarm-ticked")
+    save(browser)
+    browser.see("#alarm-saved", "press m1 m4 bar too high")
+    hurry(node, "press-m1-m4-bar-too-high")
+    wait_state(node, "press-m1-m4-bar-too-high", "firing")
+    assert sorted(each["labels"]["machine"] for each in entry_of(node, "press-m1-m4-bar-too-high")["alerts"]) == [
+        "m1", "m4"]
+    edit_alarm(browser, node, "press m1 m4")
+    enter(browser, "limit", "260")
+    save(browser)
+    assert alarms(node, "hall")[0]["tags"] == {"machine": ["m1", "m4"]}
+
+    def add_for(q: str, **more: str) -> None:
+        browser.open(node, "/#" + urllib.parse.urlencode({"db": "hall", "q": q, **more}))
+        browser.see("#result", "300")
+        browser.click("#add-alarm")
+
+    add_for('press_bar{machine!="m1"}', language="instant")
+    browser.see("#error", "cannot follow this query")
+    for condition in "machine =~ /m1/", "(hall = 'a' OR machine = 'm1')", "mode = 1", "machine != 'm1'":
+        add_for(f"SELECT bar FROM press WHERE time > now() - 1h AND {condition}")
+        enter(browser, "limit", "250" + browser.keys.ENTER)
+        browser.see("#alarm-form .error", f"cannot follow {condition}. Choose the series")
+    shoot(browser, "alarm-unmet")
+    browser.find("dialog [name=series]").send_keys("hall=a")
+    browser.see("#preview-text", "It watches 25 series")
+    save(browser)
+    assert [each["tags"] for each in alarms(node, "hall")] == [{"hall": "a"}, {"machine": ["m1", "m4"]}]
+
+
+@pytest.mark.parametrize("tool", ["page", "cli"])
+def test_a_removed_alarm_leaves_no_history_to_its_successor(browser, node, tool):
+    name, path = f"{tool} temp too high", f"rules/{tool}-temp-too-high.alarm"
+    key = name.replace(" ", "-")
+
+    def add() -> None:
+        add_alarm(browser, node, tool, "temp")
+        enter(browser, "limit", "250")
+        save(browser)
+        hurry(node, key)
+
+    def excursion() -> None:
+        for temp, state in (300, "firing"), (20, "inactive"):
+            node.write(f"/write?db={tool}", f"{tool} temp={temp}\n")
+            wait_state(node, key, state)
+
+    node.write(f"/write?db={tool}", f"{tool} temp=20\n")
+    add()
+    excursion()
+    assert len(rows_of(browser, node, name, "ok")) == 1
+    if tool == "cli":
+        text = must(node.run("config", "get", path))
+        must(node.run("config", "drop", path))
+        must(node.run("config", "put", path, "-", data=text))
+    else:
+        click_in_alarm(browser, node, name, "Remove alarm")
+        wait_until(lambda: not alarms(node, tool), "the alarm stays")
+        add()
+    wait_state(node, key, "inactive")
+    assert rows_of(browser, node, name, "ok") == []
+    excursion()
+    assert len(rows_of(browser, node, name, "ok")) == 1
+    browser.click(".rule summary", name)
+    browser.shoot("alarm-successor")
+
+
+def test_a_firing_alert_has_one_start_and_its_present_value(browser, node):
+    node.write("/write?db=bath&precision=s", f"bath temp=300 {int(time.time()) - 120}\n")
+    put_alarm(node, "boils", database="bath", table="bath", limit=250, deadband=5, duration_ms=60000)
+    hurry(node, "boils")
+    wait_state(node, "boils", "firing")
+    node.write("/write?db=bath", "bath temp=248\n")
+    wait_until(lambda: "248" in entry_of(node, "boils")["alerts"][0]["summary"], "the summary keeps its value")
+    active, past = rows_of(browser, node, "boils", "firing")
+    assert past[1:] == ["firing", active[2], "ongoing"]
+    browser.see(".rule summary", "is 248, within the deadband after it was above 250")
+
+
+def test_a_duration_stays_with_its_kind_of_condition(browser, node):
+    node.write("/write?db=tank", "tank level=1\n")
+    add_alarm(browser, node, "tank", "level")
+    for condition, shown, entered in [("Silent", "10", "7"), ("Above", "0", "2"), ("Below", "2", "3"),
+                                      ("Silent", "7", "7"), ("Above", "3", "3")]:
+        browser.click("#conditions label", condition)
+        assert browser.find("dialog [name=duration]").get_property("value") == shown
+        enter(browser, "duration", entered)
+
+
+def test_health_does_not_blame_the_rule_for_a_dismissed_sensor(browser, node):
+    node.write("/write?db=gone", "gone temp=300\n")
+    put_alarm(node, "lost", database="gone", table="gone", limit=250)
+    hurry(node, "lost")
+    wait_state(node, "lost", "firing")
+    node.write("/write?db=gone", 'gone temp_string="unavailable"\n')
+    wait_until(lambda: entry_of(node, "lost")["alerts"][0]["silent"], "the sensor is not silent")
+    click_in_alarm(browser, node, "temp of gone", "Dismiss")
+    wait_until(lambda: alarms(node, "gone")[0]["dismissed"], "it is not saved")
+    hurry(node, "lost")
+    browser.click("#show-health")
+    browser.see("#problems", "resumes when a dismissed sensor reports again")
 
 
 def test_a_slow_save_neither_fails_unseen_nor_disturbs_the_next(browser, node):

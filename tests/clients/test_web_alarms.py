@@ -189,9 +189,7 @@ def test_a_text_state_fires_on_while_its_sensor_is_silent(browser, node):
 @pytest.mark.sweep
 def test_an_alarm_that_fires_for_minutes_has_one_period(browser, node):
     """It keeps that period although it has had another name."""
-    now = int(time.time())
-    node.write("/write?db=doors", f"door open=false {now}000000000\n" +
-               past_alert(now - 1300, now - 600, alertname="Earlier", alarm="door-open-is-true"))
+    node.write("/write?db=doors", "door open=false\n")
     browser.open(node, "/#db=doors")
     browser.click("#schema .item", "open")
     browser.click("#add-alarm")
@@ -199,6 +197,9 @@ def test_an_alarm_that_fires_for_minutes_has_one_period(browser, node):
     browser.click("#alarm-form .primary")
     browser.see("#alarm-saved", "door open is true")
     assert alarms(node, "doors")[0]["limit"] is True
+    now = int(time.time()) + 1
+    node.write("/write?db=doors", past_alert(now - 700, now, alertname="Earlier", alarm="door-open-is-true"))
+    wait_until(lambda: time.time() > now, "the clock stands still")
     browser.open(node, "/#alerts=1&last=1h")
     wait_until(lambda: "okdoor open is true" in "".join(browser.texts(".rule summary")), "it is not evaluated")
     browser.click(".rule summary", "door open")

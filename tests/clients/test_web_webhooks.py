@@ -49,7 +49,7 @@ def save(browser, **values):
 
 
 def click(browser, label):
-    browser.find(f"#webhooks [aria-label='{label}']").click()
+    browser.tap(f"#webhooks [aria-label='{label}']")
 
 
 def expect_test(browser, name, text):
@@ -122,3 +122,61 @@ def test_an_admin_adds_changes_tests_and_removes_a_webhook(node, tmp_path):
         wait_until(lambda: browser.texts("#rules .rule") and browser.value(
             "document.getElementById('webhooks-error').textContent"), "the view has not loaded")
         assert not browser.texts("#webhooks")
+
+
+def test_the_list_follows_the_site_and_a_removed_webhook_leaves_nothing(node, tmp_path):
+    def heat(**ovens):
+        must(node.run("write", "-", data="".join(f"oven,id={oven} temp={temp}\n" for oven, temp in ovens.items())))
+
+    def add(url):
+        browser.find("#add-webhook").click()
+        save(browser, name="phone", format="alertmanager", url=url, login="token", token=f" {SECRET} ")
+
+    (tmp_path / "browser.crt").write_text(must(node.run("ca", "show", "--browser")))
+    heat(over=20, lasting=20)
+    put(node, "rules/ovens.yml", {"groups": [{"name": "a", "interval": "100ms",
+                                              "rules": [{"alert": "Hot", "expr": "oven_temp > 250"}]}]})
+    with Hook() as hook, Hook() as successor, contextlib.closing(Browser(ca=tmp_path / "browser.crt")) as browser:
+        sign_in(browser, node, "admin")
+        add(hook.url)
+        hook.respond = lambda body: (200, b"<html>Please log in")
+        expect_test(browser, "phone", "check the URL; if that is the receiver's response, use millrace config")
+        hook.respond = lambda body: (200, b"")
+        expect_test(browser, "phone", "Delivered")
+        assert hook.accepted[0][1]["Authorization"] == f"Bearer {SECRET}"
+        assert browser.texts("#webhook-list .state") == ["no backlog"]
+
+        hook.respond = lambda body: (500, b"")
+        heat(over=300, lasting=300)
+        browser.see("#webhook-list .state", "2 waiting HTTP status 500")
+        assert "Delivered" not in browser.texts("#webhook-list")[0]
+        heat(over=20)
+        browser.see("#webhook-list .state", "3 waiting")
+        browser.shoot("webhook-failing-360", "dark", 360)
+        browser.shoot("webhook-failing")
+
+        # Someone else changes it while the dialog is open. The next dialog has that version.
+        click(browser, "Change phone")
+        put(node, "webhooks/phone", must(node.run("config", "get", "webhooks/phone")) + "send_resolved: false\n")
+        browser.find("#webhook-form .primary").click()
+        browser.see("#webhook-form .error", "someone else has changed")
+        browser.find("#webhook-form .cancel").click()
+        click(browser, "Change phone")
+        assert not browser.find("#webhook-form [name=resolved]").is_selected()
+        browser.find("#webhook-form [name=resolved]").click()
+        save(browser)
+
+        click(browser, "Remove phone")
+        browser.driver.switch_to.alert.accept()
+        browser.see("#webhook-list", "There are no webhooks")
+        wait_until(lambda: "phone" not in node.run("status", "--json").stdout, node.tail)
+        browser.driver.refresh()
+        browser.see("#webhook-list", "There are no webhooks")
+        add(successor.url)
+        wait_until(lambda: successor.told("lasting"), node.tail)
+        heat(lasting=20)
+        wait_until(lambda: successor.told("lasting") == ["firing", "resolved"], node.tail)
+        assert not successor.told("over")
+        must(node.run("config", "drop", "webhooks/phone"))
+        browser.see("#webhook-list", "There are no webhooks")
+        browser.shoot("webhook-removed")

@@ -57,13 +57,35 @@ static enum err read_condition(struct json_text *json, enum alarm_condition *ret
     return err_set(ERR_INVALID, "expected one of above, below, equal and silent");
 }
 
-static void put_label(struct bytes *labels, struct tag label)
+/* Read the value of a tag, or a list of them. */
+static enum err read_choice(struct json_text *json, struct slice previous, struct tag tag,
+                            struct bytes *out)
 {
-    rule_set_label(labels, label.name, label.value);
+    bool is_list = json_text_peek(json) == '[', first = true;
+    enum err err = is_list ? json_text_element(json, &first) : ERR_OK;
+    uint32_t count = 0;
+
+    for (; err == ERR_OK && (err = read_text(json, &tag.value)) == ERR_OK; count++) {
+        alarm_put_tag(out, tag);
+        err = is_list ? json_text_element(json, &first) : ERR_END;
+    }
+    return err == ERR_END ? alarm_check_choice(previous, tag.name, count) : err;
 }
 
-static enum err read_pairs(struct json_text *json, void (*put)(struct bytes *out, struct tag pair),
-                           struct bytes *out)
+static enum err read_choices(struct json_text *json, struct bytes *out)
+{
+    struct slice previous = {"", 0};
+    bool first = true;
+    struct tag tag = {.value = {"", 0}};
+    enum err err;
+
+    while ((err = json_text_member(json, &first, &tag.name)) == ERR_OK &&
+           (err = read_choice(json, previous, tag, out)) == ERR_OK)
+        previous = tag.name;
+    return err == ERR_END ? ERR_OK : err;
+}
+
+static enum err read_pairs(struct json_text *json, struct bytes *out)
 {
     bool first = true;
     struct tag pair;
@@ -71,7 +93,7 @@ static enum err read_pairs(struct json_text *json, void (*put)(struct bytes *out
 
     while ((err = json_text_member(json, &first, &pair.name)) == ERR_OK &&
            (err = read_text(json, &pair.value)) == ERR_OK)
-        put(out, pair);
+        rule_set_label(out, pair.name, pair.value);
     return err == ERR_END ? ERR_OK : err;
 }
 
@@ -84,7 +106,7 @@ static enum err read_dismissal(struct json_text *json, int64_t now_ms, struct by
     enum err err;
 
     while ((err = json_text_member(json, &first, &name)) == ERR_OK) {
-        err = slice_is(name, "labels")    ? read_pairs(json, put_label, &labels)
+        err = slice_is(name, "labels")    ? read_pairs(json, &labels)
               : slice_is(name, "time_ms") ? read_ms(json, &time_ms)
                                           : err_set(ERR_INVALID, "expected labels and time_ms");
         if (err != ERR_OK)
@@ -122,7 +144,7 @@ static enum err read_member(struct alarm_json *form, struct json_text *json, str
     if (text != NULL)
         return read_text(json, text);
     if (slice_is(name, "tags"))
-        return read_pairs(json, alarm_put_tag, &form->tags);
+        return read_choices(json, &form->tags);
     if (slice_is(name, "condition"))
         return read_condition(json, &alarm->condition);
     if (slice_is(name, "limit"))
@@ -183,8 +205,8 @@ void alarm_json_put(const struct alarm_document *document, struct bytes *out)
     const struct alarm *alarm = &document->alarm;
     const char *separator = "";
     struct slice rest, labels;
+    struct alarm_choice choice;
     int64_t time_ms;
-    struct tag tag;
 
     put_text(out, "{\"name\":", document->name);
     put_text(out, ",\"database\":", document->database);
@@ -192,9 +214,9 @@ void alarm_json_put(const struct alarm_document *document, struct bytes *out)
     put_text(out, ",\"table\":", alarm->table);
     put_text(out, ",\"field\":", alarm->field);
     bytes_put_text(out, ",\"tags\":{");
-    for (rest = alarm->tags; alarm_next_tag(&rest, &tag); separator = ",") {
-        put_text(out, separator, tag.name);
-        put_text(out, ":", tag.value);
+    for (rest = alarm->tags; alarm_next_choice(&rest, &choice); separator = ",") {
+        put_text(out, separator, choice.first.name);
+        alarm_put_choice(&choice, put_text, out);
     }
     put_text(out, "},\"condition\":", slice_from_text(alarm_condition_name(alarm->condition)));
     if (alarm->limit.kind == ALARM_LIMIT_TEXT) {

@@ -85,6 +85,21 @@ bool alarm_next_tag(struct slice *tags, struct tag *ret_tag)
     return true;
 }
 
+bool alarm_next_choice(struct slice *tags, struct alarm_choice *ret_choice)
+{
+    struct alarm_choice choice = {.entries = *tags, .count = 1};
+    struct tag tag;
+
+    if (!alarm_next_tag(tags, &choice.first))
+        return false;
+    for (struct slice rest = *tags;
+         alarm_next_tag(&rest, &tag) && slice_equal(tag.name, choice.first.name); choice.count++)
+        *tags = rest;
+    choice.entries.size -= tags->size;
+    *ret_choice = choice;
+    return true;
+}
+
 bool alarm_next_dismissed(struct slice *dismissed, struct slice *ret_labels, int64_t *ret_time_ms)
 {
     struct reader reader = reader_on(dismissed->data, dismissed->size);
@@ -109,19 +124,31 @@ static enum err check_text(const char *what, struct slice text, size_t size_min)
                    size_min, NAME_SIZE_MAX);
 }
 
+enum err alarm_check_choice(struct slice previous, struct slice name, uint32_t count)
+{
+    if (name.size > 0 && slice_equal(previous, name))
+        return err_set(ERR_INVALID, "tags: a name is given twice");
+    return count > 0 ? ERR_OK : err_set(ERR_INVALID, "tags: a list needs at least one value");
+}
+
 static enum err check_tags(struct slice tags)
 {
     enum err err = ERR_OK;
-    struct tag tag, later;
+    struct alarm_choice choice;
+    struct tag tag;
 
-    for (uint32_t count = 0; err == ERR_OK && alarm_next_tag(&tags, &tag); count++) {
+    for (uint32_t count = 0; err == ERR_OK && alarm_next_choice(&tags, &choice); count++) {
         if (count == QUERY_TAGS_MAX)
             return err_set(ERR_INVALID, "tags: an alarm can select by at most %d", QUERY_TAGS_MAX);
-        for (struct slice rest = tags; alarm_next_tag(&rest, &later);) {
-            if (slice_equal(tag.name, later.name))
-                return err_set(ERR_INVALID, "tags: a name is given twice");
-        }
-        if ((err = check_text("tags", tag.name, 1)) == ERR_OK)
+        /* They become a pattern, in which each byte may need an escape. */
+        if (choice.entries.size > QUERY_PATTERN_MAX / 2)
+            return err_set(ERR_INVALID, "tags: a list is too long; divide it among several alarms");
+        if (choice.count > 1 && slice_is(choice.first.name, "<<"))
+            return err_set(ERR_INVALID, "tags: YAML would merge a list for <<; give it one value");
+        err = check_text("tags", choice.first.name, 1);
+        for (struct slice rest = tags; err == ERR_OK && alarm_next_tag(&rest, &tag);)
+            err = alarm_check_choice(choice.first.name, tag.name, 1);
+        while (err == ERR_OK && alarm_next_tag(&choice.entries, &tag))
             err = check_text("tags", tag.value, 0);
     }
     return err;
@@ -288,6 +315,7 @@ static void put_quoted(struct bytes *out, const char *before, char mark, struct 
 
 void alarm_put_query(const struct alarm *alarm, struct bytes *out)
 {
+    struct alarm_choice choice;
     struct tag tag;
 
     put_quoted(out, "SELECT ", '"', alarm->field);
@@ -295,11 +323,28 @@ void alarm_put_query(const struct alarm *alarm, struct bytes *out)
         put_quoted(out, " FROM ", '"', alarm->policy);
     put_quoted(out, alarm->policy.size > 0 ? "." : " FROM ", '"', alarm->table);
     bytes_put_text(out, " WHERE time >= $from AND time < $to");
-    for (struct slice rest = alarm->tags; alarm_next_tag(&rest, &tag);) {
-        put_quoted(out, " AND ", '"', tag.name);
-        put_quoted(out, "::tag = ", '\'', tag.value);
+    for (struct slice rest = alarm->tags; alarm_next_choice(&rest, &choice);) {
+        for (const char *before = choice.count > 1 ? " AND (" : " AND ";
+             alarm_next_tag(&choice.entries, &tag); before = " OR ") {
+            put_quoted(out, before, '"', tag.name);
+            put_quoted(out, "::tag = ", '\'', tag.value);
+        }
+        bytes_put_text(out, choice.count > 1 ? ")" : "");
     }
     bytes_put_text(out, " GROUP BY *");
+}
+
+void alarm_put_choice(const struct alarm_choice *choice,
+                      void (*put)(struct bytes *out, const char *before, struct slice text),
+                      struct bytes *out)
+{
+    struct slice rest = choice->entries;
+    struct tag tag;
+
+    for (const char *before = choice->count > 1 ? ": [" : ": "; alarm_next_tag(&rest, &tag);
+         before = ", ")
+        put(out, before, tag.value);
+    bytes_put_text(out, choice->count > 1 ? "]" : "");
 }
 
 void alarm_put_duration(int64_t ms, struct bytes *out)

@@ -50,6 +50,13 @@ struct alarm {
     int64_t created_ms; /* Only the last value before this time counts; 0: it is unknown. */
 };
 
+/** The values of which a series must have one in a tag. */
+struct alarm_choice {
+    struct tag first;
+    struct slice entries; /* All of its entries, as a list for alarm_next_tag(). */
+    uint32_t count;
+};
+
 /** "above", "below", "equal" or "silent". Static memory. */
 const char *alarm_condition_name(enum alarm_condition condition);
 
@@ -59,10 +66,15 @@ struct alarm_limit alarm_limit_of(struct slice text, bool is_quoted);
 /** Whether an alert with these labels (promql_labels.h) is one for late rows. */
 bool alarm_is_late(struct slice labels);
 
-/** Append a condition on a tag to a list. An empty value selects the series without that tag. */
+/** Append a condition on a tag to a list. An empty value selects the series without that tag.
+ * Adjacent entries with one name form a choice. */
 void alarm_put_tag(struct bytes *tags, struct tag tag);
+/** Check the name and the number of values of a choice that is being read, since its entries would
+ * vanish or merge with those of the `previous` name. ERR_INVALID. */
+MUST_CHECK enum err alarm_check_choice(struct slice previous, struct slice name, uint32_t count);
 /** Take the next entry off a list. These return false at its end. */
 bool alarm_next_tag(struct slice *tags, struct tag *ret_tag);
+bool alarm_next_choice(struct slice *tags, struct alarm_choice *ret_choice);
 bool alarm_next_dismissed(struct slice *dismissed, struct slice *ret_labels, int64_t *ret_time_ms);
 
 /** Validate an alarm with its duration. ERR_INVALID names the member. */
@@ -85,6 +97,11 @@ void alarm_put_unknown_pattern(bool is_own, struct bytes *out);
 
 /** Append an InfluxQL query for the values that the alarm watches, to be shown to people. */
 void alarm_put_query(const struct alarm *alarm, struct bytes *out);
+/** Append a colon and the value of a choice, or its values in brackets, for JSON or YAML. `put`
+ * appends `before`, and then the text in quotes. */
+void alarm_put_choice(const struct alarm_choice *choice,
+                      void (*put)(struct bytes *out, const char *before, struct slice text),
+                      struct bytes *out);
 /** Append a duration as in rule files: 1h30m. */
 void alarm_put_duration(int64_t ms, struct bytes *out);
 /** Append a limit that is a number or a boolean, in a form that is valid in JSON and in YAML. */

@@ -20,11 +20,11 @@ static void add(struct alarm_fields *fields, struct job_field field)
 
 static bool selects_topic(const struct alarm *alarm)
 {
-    struct tag tag;
+    struct alarm_choice choice;
 
-    for (struct slice rest = alarm->tags; alarm_next_tag(&rest, &tag);) {
-        if (slice_is(tag.name, "topic"))
-            return true;
+    for (struct slice rest = alarm->tags; alarm_next_choice(&rest, &choice);) {
+        if (slice_is(choice.first.name, "topic"))
+            return choice.count == 1;
     }
     return false;
 }

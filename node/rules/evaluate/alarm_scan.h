@@ -48,7 +48,7 @@ struct alarm_value {
 
 struct alarm_series {
     /* As in the previous state, or else only the labels. The scan updates the track, and sets the
-     * value to the last bad one. */
+     * value to the last bad one, or to a later one within the deadband. */
     struct rule_alert alert;
     struct alarm_track before; /* The track in the previous state. */
     bool has_fired;            /* It began to fire during this scan, if only for a moment. */

@@ -41,8 +41,9 @@ struct alarm_scan {
 
     struct alarm_rows rows;
     struct alarm_fields fields;
-    struct bytes filter;         /* Of rows.query. */
-    int64_t floor_ns, end_ns;    /* The time range of the task. The end is exclusive. */
+    struct bytes patterns[QUERY_TAGS_MAX]; /* By condition of rows.query: a choice's values. */
+    struct bytes filter;                   /* Of rows.query. */
+    int64_t floor_ns, end_ns;              /* The time range of the task. The end is exclusive. */
     int64_t resume_ns;           /* The earliest time that a track which is behind has not seen. */
     uint32_t stored, unreadable; /* Series with a value, and those whose text is not a number. */
     uint32_t matched, ahead;     /* Series that the first read has found, and those `is_ahead`. */

@@ -66,8 +66,14 @@ static void put_condition(const struct rule *rule, double value, struct bytes *o
     } else if (alarm->condition == ALARM_EQUAL) {
         put_part(out, "", alarm->limit.text);
     } else {
+        struct scan_value last = {.type = FIELD_FLOAT, .bits = float_to_bits(value)};
+
         alarm_put_number(&(struct alarm_limit){.number = value}, out);
-        template_value_put(out, ", %s ", alarm_condition_name(alarm->condition));
+        template_value_put(out, ", %s%s ",
+                           alarm_classify(alarm, last, true, &value) == ALARM_NEAR
+                               ? "within the deadband after it was "
+                               : "",
+                           alarm_condition_name(alarm->condition));
         alarm_put_number(&alarm->limit, out);
     }
     if (rule->for_ms > 0) {

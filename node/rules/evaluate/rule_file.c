@@ -267,11 +267,19 @@ static enum err read_tags(struct file *file, const struct yaml_node *node, struc
         return ERR_OK;
     if (node->kind != YAML_MAPPING || node->count / 2 > PAIRS_MAX)
         return at(file, node, err_set(ERR_INVALID, "tags: expected a few names with values"));
-    for (uint32_t i = 0; i < node->count && err == ERR_OK && tags.size <= RULE_SET_BYTES_MAX;
-         i += 2) {
-        if ((err = check_scalar(file, node->items[i])) == ERR_OK &&
-            (err = check_scalar(file, node->items[i + 1])) == ERR_OK)
-            alarm_put_tag(&tags, (struct tag){node->items[i]->text, node->items[i + 1]->text});
+    for (uint32_t i = 0; i < node->count && err == ERR_OK; i += 2) {
+        const struct yaml_node *name = node->items[i], *values = node->items[i + 1];
+        struct slice previous = i > 0 ? node->items[i - 2]->text : (struct slice){"", 0};
+        uint32_t count = values->kind == YAML_LIST ? values->count : 1;
+
+        if ((err = check_scalar(file, name)) == ERR_OK)
+            err = at(file, name, alarm_check_choice(previous, name->text, count));
+        for (uint32_t j = 0; j < count && err == ERR_OK && tags.size <= RULE_SET_BYTES_MAX; j++) {
+            const struct yaml_node *value = values->kind == YAML_LIST ? values->items[j] : values;
+
+            if ((err = check_scalar(file, value)) == ERR_OK)
+                alarm_put_tag(&tags, (struct tag){name->text, value->text});
+        }
     }
     return keep_bytes(file->set, &tags, err, ret_tags);
 }

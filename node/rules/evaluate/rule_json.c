@@ -124,8 +124,22 @@ static void put_alarm(struct bytes *out, const struct rule *rule, const struct r
     bytes_put_text(out, count < run->firing + run->pending ? "],\"more_alerts\":true" : "]");
 }
 
+/* An alarm that was removed may have had the same ID, so only the alerts since the document was
+ * made are this one's. Once the history has forgotten that, the last edit of what it watches is the
+ * earliest time that is certain. */
+static int64_t added_ms(const struct documents *stored, struct slice name,
+                        const struct alarm *alarm)
+{
+    for (uint32_t i = stored->history_count; i-- > 0;) {
+        if (stored->history[i].before == NULL && slice_is(name, stored->history[i].name))
+            return stored->history[i].time_ns / NS_PER_MS;
+    }
+    return alarm->created_ms;
+}
+
 /* In a storm, the later alarms list no alerts, so that all of them still have their state. */
-static enum err list_alarms(const struct rule_table *table, struct bytes *out)
+static enum err list_alarms(const struct rule_table *table, const struct documents *stored,
+                            struct bytes *out)
 {
     const struct rule_set *set = table->set;
     struct bytes members = {0};
@@ -140,6 +154,7 @@ static enum err list_alarms(const struct rule_table *table, struct bytes *out)
         bytes_clear(&members);
         put_alarm(&members, rule, &table->rules[i],
                   out->size < RULE_JSON_BYTES_MAX / 16 ? RULE_JSON_ALARM_ALERTS_MAX : 0);
+        put_number(&members, "added_ms", (double)added_ms(stored, name, &rule->alarm));
         out->failed |= members.failed;
         bytes_put_slice(out, name);
         bytes_put_slice(out, slice_from_text(rule_set_database(set, rule->group)));
@@ -294,7 +309,8 @@ static void put_group(struct bytes *out, const struct rule_table *table, uint32_
         bytes_put_text(out, "]}");
 }
 
-enum err rule_json_describe(const struct rule_table *table, struct slice request, struct bytes *out)
+enum err rule_json_describe(const struct rule_table *table, const struct documents *stored,
+                            struct slice request, struct bytes *out)
 {
     struct reader reader = reader_on(request.data, request.size);
     struct rule_json_request read = {.flags = reader_u8(&reader)};
@@ -308,7 +324,7 @@ enum err rule_json_describe(const struct rule_table *table, struct slice request
         return err_set(ERR_INVALID, "malformed request for rules, or a filter over %d bytes",
                        RULE_JSON_FILTER_MAX);
     if (read.flags & RULE_JSON_ALARMS)
-        return list_alarms(table, out);
+        return list_alarms(table, stored, out);
     template_value_put(out, PROMQL_JSON_START "{\"%s\":[", is_alerts ? "alerts" : "groups");
     for (uint32_t i = 0; set != NULL && is_alerts && i < set->rule_count; i++) {
         if (set->rules[i].is_alert && is_shown(set, set->rules[i].group, &read))

@@ -12,6 +12,8 @@
 
 #include "node/rules/evaluate/rule_table.h"
 
+struct documents;
+
 enum {
     RULE_JSON_BYTES_MAX = 8 << 20,
     RULE_JSON_FILTER_MAX = 16 * 1024,
@@ -40,9 +42,11 @@ struct rule_json_request {
 
 void rule_json_put_request(const struct rule_json_request *request, struct bytes *out);
 
-/** Append the whole response to an encoded request. `table` may be without a set. Fails with
- * ERR_LIMIT if the response exceeds RULE_JSON_BYTES_MAX, or with ERR_INVALID or ERR_NO_MEMORY. */
-MUST_CHECK enum err rule_json_describe(const struct rule_table *table, struct slice request,
+/** Append the whole response to an encoded request. `table` may be without a set, and the history
+ * of `stored` tells when each alarm was added. Fails with ERR_LIMIT if the response exceeds
+ * RULE_JSON_BYTES_MAX, or with ERR_INVALID or ERR_NO_MEMORY. */
+MUST_CHECK enum err rule_json_describe(const struct rule_table *table,
+                                       const struct documents *stored, struct slice request,
                                        struct bytes *out);
 
 /** Fill an empty buffer with the URL that opens a rule's expression in the web UI. It stays empty

@@ -81,6 +81,11 @@ static void describe_rule(const struct rule_table *table, uint32_t at, struct fl
         flow_set_text(flow->warning, "it has no data: %s", run->no_data);
     else if (run->warnings != NULL)
         flow_set_text(flow->warning, "%s", run->warnings);
+    if (lacks_data(run) && run->error[0] == '\0' && rule_set_is_alarm(rule))
+        flow_set_text(flow->remedy, "%s; if it is gone for good, remove the alarm",
+                      rule->alarm.dismissed.size > 0
+                          ? "the alarm resumes when a dismissed sensor reports again"
+                          : "check the sensor, and that the alarm names its field and series");
 }
 
 /* A dropped database fails all rules of a group alike, which is one problem. Returns whether an

@@ -3,8 +3,9 @@
 const STATES_READ = 1000, STATES_SHOWN = 24, SERIES_TAGS_MAX = 16, SILENT_DEFAULT_MS = 10 * MINUTE;
 
 const alarmForm = $('alarm-form').elements;
-// What the dialog is open for: {source, alarm, types, names, isNamed, statesKey}. `alarm` is the one that it began with,
-// and `names` has those of the other alarms of its database.
+// What the dialog is open for: {source, alarm, types, names, isNamed, statesKey, unmet, durations}. `alarm` is the one
+// that it began with, and `names` has those of the other alarms of its database. `unmet` says why the user must choose
+// the series. `durations` has what was entered for a silence and for a limit, which mean different things.
 let draft;
 
 // ---- Reading the form ----
@@ -65,6 +66,7 @@ const readWatched = () => ({...draft.alarm, field: alarmForm.field.value, tags: 
 
 // Throws an error that says what is missing or wrong.
 function readAlarm() {
+  if (alarmForm.series.selectedOptions[0].disabled) throw Error(draft.unmet);
   const condition = alarmForm.condition.value, limit = condition == 'silent' ? undefined : readLimit();
   const ms = Math.round(parseDecimal(alarmForm.duration.value, 'duration') * UNITS[alarmForm.unit.value]);
   if (ms < 0) throw Error('The duration cannot be negative.');
@@ -108,16 +110,18 @@ async function showStates() {
   if (preview && alarmForm.limit.value) showDraft();
 }
 
-function showDuration(ms) {
+// The texts of a duration and of its unit.
+function durationTexts(ms) {
   const unit = ms ? Object.keys(UNITS).find(unit => unit == 's' || ms % UNITS[unit] == 0) : 'm';
-  alarmForm.duration.value = boxText(ms / UNITS[unit]);
-  alarmForm.unit.value = unit;
+  return [boxText(ms / UNITS[unit]), unit];
 }
+
+const durationKind = () => alarmForm.condition.value == 'silent' ? 'silence' : 'limit';
 
 // Another name makes another alert, so it leaves out a limit that the user may adjust. It has at most 193 bytes, which
 // leaves room for a number.
 function baseName({table, tags, field, condition, limit}) {
-  const subject = [table, ...Object.values(tags), field != 'value' && field].filter(Boolean).join(' ');
+  const subject = [table, ...Object.values(tags).flat(), field != 'value' && field].filter(Boolean).join(' ');
   const parts = [subject, {above: 'too high', below: 'too low', equal: `is ${limit}`, silent: 'silent'}[condition]];
   const most = new Blob(parts).size < 193 ? Infinity : 24;
   return parts.map(text => [...text].slice(0, most).join('')).join(' ').replace(/\s+/g, ' ').trim();
@@ -170,7 +174,7 @@ async function seriesOptions(source, {table, tags}) {
 }
 
 // `alarm` needs only its database, table and tags. `save` gets the alarm that the user has made of it.
-async function openAlarm({heading, alarm, range, warning = ''}, save) {
+async function openAlarm({heading, alarm, range, warning = '', unmet}, save) {
   const source = {db: alarm.database, policy: alarm.policy ?? ''};
   const [fields, options] = await Promise.all([fieldsOf(alarm.table, source), seriesOptions(source, alarm)]);
   // After a second click on a slow link, the user may already be typing.
@@ -180,14 +184,20 @@ async function openAlarm({heading, alarm, range, warning = ''}, save) {
   const field = alarm.field ?? mainField(fields) ?? fields.find(([, type]) => type == 'string')?.[0];
   // A field that is gone keeps the type of its limit.
   const types = new Map([[field, typeof alarm.limit], ...fields]);
-  draft = {source, alarm, types, names, isNamed: !!alarm.name && !isDefaultName(alarm.name, alarm)};
+  draft = {source, alarm, types, names, unmet, isNamed: !!alarm.name && !isDefaultName(alarm.name, alarm),
+    durations: {silence: durationTexts(SILENT_DEFAULT_MS), limit: durationTexts(0)}};
   alarmForm.field.replaceChildren(...[...types.keys()].map(name => new Option(name, name, false, name == field)));
   alarmForm.series.replaceChildren(...options);
+  if (unmet) {
+    alarmForm.series.prepend(make('option', {value: JSON.stringify(alarm.tags), disabled: ''}, 'Choose…'));
+    alarmForm.series.selectedIndex = 0;
+  }
   alarmForm.condition.value = alarm.condition ?? defaultCondition(field, types.get(field));
   alarmForm.limit.value = boxText(alarm.limit ?? '');
   alarmForm.deadband.value = boxText(alarm.deadband ?? '');
   alarmForm.name.value = alarm.name ?? '';
-  showDuration(alarm.duration_ms ?? 0);
+  [alarmForm.duration.value, alarmForm.unit.value] = draft.durations[durationKind()] =
+    durationTexts(alarm.duration_ms ?? 0);
   put('alarm-heading', heading);
   put('alarm-warning', warning);
   put('alarm-receivers',
@@ -215,18 +225,27 @@ async function createAlarm(alarm, taken) {
   });
 }
 
-// "Add alarm", for the first field of what Explore shows. An alarm has one value of a tag, or all.
+// Says which conditions of a query an alarm would lack, if any: all but those on the time and the lists of tag values.
+function unmetOf(selection, choice) {
+  const unmet = [...conditionsOf([...selection.tags].filter(([name]) => !choice.tags.has(name))),
+    ...selection.others?.filter(text => text && !/^"?time"?\s*[<>=](?![^]*\bOR\b)/i.test(text)) ?? []];
+  return unmet.length ? `An alarm selects series only by listing values of their tags, so it cannot follow ` +
+    `${unmet.join(' AND ')}. Choose the series here, or tick them in the tree.` : undefined;
+}
+
+// "Add alarm", for the first field and the series that Explore shows.
 async function offerAlarm({state: {db, policy, range}, choice, selection}) {
-  if (!choice) throw Error('An alarm watches one field. Click a field in the tree first.');
+  if (!choice) throw Error('An alarm cannot follow this query. Click a field in the tree, and tick its series there.');
   const {may_edit: isEditor, alarms} = await readAlarms();
   if (!isEditor) throw Error('Only an editor or an admin can add alarms. Sign in as one.');
-  const tags = Object.fromEntries([...choice.tags].filter(([, values]) => values.length == 1)
-    .map(([tag, [value]]) => [tag, value]));
+  const tags = Object.fromEntries([...choice.tags].map(([tag, all]) => [tag, all.length > 1 ? all : all[0]]));
   const alarm = {database: db, policy, table: choice.table, field: choice.fields[0], tags};
   const call = [selection.call, ...selection.columns?.map(role => role.call) ?? []]
     .find(call => !READING_CALL.test(call ?? ''));
-  const warning = call ? `An alarm watches the values of its field, and not the result of ${call}().` : '';
-  await openAlarm({heading: 'Add alarm', alarm, range, warning}, async alarm => {
+  const warning = [call && `An alarm watches the values of its field, and not the result of ${call}().`,
+    choice.fields.length > 1 && `An alarm watches one field, so add one for each of ${choice.fields.join(', ')}.`,
+  ].filter(Boolean).join(' ');
+  await openAlarm({heading: 'Add alarm', alarm, range, warning, unmet: unmetOf(selection, choice)}, async alarm => {
     await createAlarm(alarm, alarms.map(one => one.id));
     put('alarm-saved', `The alarm "${alarm.name}" is saved. `, make('a', {href: '#alerts'}, 'Show it under Alerts'));
   });
@@ -240,10 +259,11 @@ function editAlarm(entry, range, onsaved) {
 }
 
 $('alarm-form').oninput = ({target}) => {
-  const {condition, field, name, duration} = alarmForm;
+  const {condition, field, name, duration, unit} = alarmForm;
   if (target == name) return void (draft.isNamed = !!name.value);
   if (target == field && condition.value != 'silent') condition.value = defaultCondition(field.value, draftType());
-  if (target.value == 'silent' && target.name == 'condition' && duration.value == '0') showDuration(SILENT_DEFAULT_MS);
+  if (target.name == 'condition') [duration.value, unit.value] = draft.durations[durationKind()];
+  else draft.durations[durationKind()] = [duration.value, unit.value];
   showDraft();
 };
 $('alarm-dialog').onclose = () => $('alarm-dialog').open || closePreview();

@@ -1,7 +1,8 @@
 // alarms.js - the alarms that the user may read, and which of them belong to a line or a value.
 //
 // An alarm is {name, database, policy, table, field, tags, condition, limit, deadband, duration_ms, dismissed}, and
-// the node turns it into a rule. A listed entry has it as `alarm`, with its `id`, `version`, `state` and `alerts`.
+// the node turns it into a rule. A tag has a value, or a list of them. A listed entry has the alarm as `alarm`, with
+// its `id`, `version`, `state` and `alerts`, and the time `added_ms` at which its history begins.
 
 // The list is read every ten seconds. Once it has missed two turns, the states in it are unknown.
 const ALARMS_AGE_MAX_MS = 25000;
@@ -77,7 +78,7 @@ function seriesLabelsOf({alertname, alarm: id, rule_database: database, ...label
 // ---- The alarms of a line or a value ----
 
 const choiceOfAlarm = ({table, field, tags = {}}) =>
-  ({table, fields: [field], tags: new Map(Object.entries(tags).map(([tag, value]) => [tag, [value]]))});
+  ({table, fields: [field], tags: new Map(Object.entries(tags).map(([tag, value]) => [tag, [value].flat()]))});
 
 // As a label, a tag may have underscores in place of other signs, and more at its end if its name is taken. Names in
 // other scripts are converted alike, so two own ones must be equal.
@@ -93,7 +94,7 @@ const valuesIn = (selection, {tags, origin}, tag) => [valuesAt(Object.entries(ta
 // Whether a line or a reading may include the series that have these tags.
 const mayHaveTags = (selection, item, tags = {}) => Object.entries(tags).every(([tag, value]) => {
   const values = valuesIn(selection, item, tag);
-  return !values.length || values.includes(value);
+  return !values.length || [value].flat().some(one => values.includes(one));
 });
 
 // An alert has all tags of its series, so that lacks the others.

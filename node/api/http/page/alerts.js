@@ -1,8 +1,8 @@
 // alerts.js - the rules of all databases that the user may read, with their state, annotations and history.
 
 const RULES_SHOWN = 200, ALERTS_SHOWN = 50, ALERTS_REFRESH_MS = 10000, ALERTS_TIMEOUT_MS = 30000;
-const RULE_STATES = {firing: 'bad', failing: 'bad', pending: 'warn', 'no data': 'warn', 'not evaluated': 'plain',
-  ok: 'good'};
+const RULE_STATES = {firing: 'bad', failing: 'bad', pending: 'warn', 'no data': 'warn', warning: 'warn',
+  'not evaluated': 'plain', ok: 'good'};
 
 // The rules that the user has opened or closed, by their keys.
 const openRules = new Map();
@@ -42,7 +42,7 @@ function episodesOf(labels, rows) {
     const isFiring = active && fired && !resolved;
     if (pending) Object.assign(pending, {to: isFiring ? fired : evaluated, isOpen: false});
     // A late alert fires when its rows arrive, but is listed with their times.
-    if (isFiring && labels.rule_late && !status) extend('firing', began, ended, false, fired);
+    if (isFiring && labels.rule_late && !status) extend('firing', began, ended, false, fired).reportedAt = fired;
     else if (isFiring) extend('firing', fired, evaluated, true);
     else if (resolved == evaluated && episodes.get('firing' + fired)?.isOpen !== false)
       extend('firing', fired, resolved, false);
@@ -70,12 +70,15 @@ async function readEpisodes(db, {from, to}, signal) {
   return [...alerts].flatMap(([key, rows]) => episodesOf(labelsOfCheckpoint(JSON.parse(key)[0]), rows));
 }
 
+// It is equal for an alert and its periods in that state.
+const alertKey = ({state, labels: {rule_database: database, ...labels}}) =>
+  JSON.stringify([state, Object.entries(labels).sort()]);
+
 // An open period lasts until now if its alert is still in that state, unless the span ends earlier.
 function withPresent(episodes, {alerts = []}, {span, isLive}) {
-  const keyOf = (state, {rule_database: database, ...labels}) => JSON.stringify([state, Object.entries(labels).sort()]);
-  const active = new Set(alerts.map(one => keyOf(one.state, one.labels)));
+  const active = new Set(alerts.map(alertKey));
   return episodes.sort((a, b) => b.from - a.from).map(one =>
-    one.isOpen && isLive && active.delete(keyOf(one.state, one.labels)) ? {...one, to: span.to, isOngoing: true} : one);
+    one.isOpen && isLive && active.delete(alertKey(one)) ? {...one, to: span.to, isOngoing: true} : one);
 }
 
 const edgesOf = ({from, to, isOpen, isOngoing}) =>
@@ -99,8 +102,8 @@ function stripOf(episodes, {from, to}) {
 
 // ---- A rule ----
 
-const stateOfRule = ({state, health, noData}) => state == 'firing' ? state : health == 'err' ? 'failing'
-  : state == 'pending' ? state : noData ? 'no data' : health == 'ok' ? 'ok' : 'not evaluated';
+const stateOfRule = ({state, health, noData, warnings}) => state == 'firing' ? state : health == 'err' ? 'failing'
+  : state == 'pending' ? state : noData ? 'no data' : warnings ? 'warning' : health == 'ok' ? 'ok' : 'not evaluated';
 
 // Without its threshold, the chart also shows the values before and after the alert.
 function chartAddress({query, db, alarm: isAlarm, entry}, range) {
@@ -167,7 +170,11 @@ async function withAlarms(rules, db, entries) {
 
 function ruleElement(rule, history, range) {
   const {span} = history, own = history.episodes.filter(one => isOfRule(rule, one.labels));
-  const episodes = withPresent(own, rule, history);
+  // What was reported before an alarm was added belongs to one that was removed.
+  const episodes = withPresent(own, rule, history)
+    .filter(one => !rule.entry || (one.reportedAt ?? one.to) >= rule.entry.added_ms);
+  // A firing alert has been active since it was pending, but is listed with the start of its present state.
+  const starts = new Map(episodes.filter(one => one.isOngoing).map(one => [alertKey(one), one.from]));
   const state = stateOfRule(rule), key = JSON.stringify([rule.db, rule.file, rule.group, rule.name, rule.labels]);
   const {entry, alerts = []} = rule, isSilent = alerts.some(isSensorSilent);
   const otherLabels = ({alertname, ...labels}) =>
@@ -175,7 +182,7 @@ function ruleElement(rule, history, range) {
   const active = alerts.slice(0, ALERTS_SHOWN).map(one => [otherLabels(one.labels),
     make('div', {}, badge(RULE_STATES[one.state], one.state),
       ...isSensorSilent(one) ? silenceOf(entry, seriesLabelsOf(one.labels)) : []),
-    localSecond(Date.parse(one.activeAt)),
+    localSecond(starts.get(alertKey(one)) ?? Date.parse(one.activeAt)),
     ...entry && !entry.customized ? [detail(inZone(one.annotations?.summary ?? ''))]
       : [Number.isFinite(+one.value) ? rounded(+one.value) : one.value,
         make('div', {class: 'detail'}, ...annotationsOf(one.annotations))]]);
@@ -190,6 +197,7 @@ function ruleElement(rule, history, range) {
         make('span', {}, inZone(summary), alerts.length > 1 ? ` (and ${alerts.length - 1} more)` : '')),
       rule.type == 'alerting' ? stripOf(episodes, span) : make('span', {}, 'recording rule')),
     make('p', {class: 'error'}, rule.lastError ?? ''),
+    ...(rule.warnings ?? []).map(text => make('p', {class: 'notice warn'}, inZone(text))),
     make('p', {}, ...entry ? [`It fires when ${describeAlarm(entry.alarm)}. `]
       : [make('code', {}, rule.query), rule.duration ? ` for ${age(rule.duration)} ` : ' '],
     make('a', {href: chartAddress(rule, range)}, 'Show chart')),
@@ -269,5 +277,6 @@ const alertsView = {
   },
   tick() {
     if (!alertsLoad.isRunning && since(alertsLoad.startedAt) > ALERTS_REFRESH_MS) loadAlerts(alertsLoad);
+    followWebhooks();
   },
 };

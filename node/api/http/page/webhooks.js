@@ -12,7 +12,10 @@ const WEBHOOK_SECRETS = {url: Object.keys(WEBHOOK_LOGINS), token: ['token'], use
 
 // The result of the last test of each webhook, by its name: {style, text}. It has no style while the test runs.
 const webhookTests = new Map();
-let storedWebhooks = [];
+// {stored, at, isRefused}: the documents that were last read, and when that read ended. It has no `at` during a read.
+let webhookList = {};
+// What is shown: each webhook with its `problems`, and the entries of `webhookTests`.
+let shownWebhooks = [], shownTests;
 
 const callWebhooks = (parameters, body) => within(WEBHOOK_TIMEOUT_MS, undefined,
   async signal => (await get('page/webhooks', parameters, signal, body)).json());
@@ -57,6 +60,19 @@ $('webhook-dialog').onclose = () => $('webhook-dialog').open || $('webhook-form'
 
 // ---- Changes and tests ----
 
+// The list is read again in any case, so that the next attempt after a conflict has the newest version.
+async function changeWebhook(parameters, body) {
+  try {
+    await callWebhooks(parameters, body);
+    webhookTests.delete(parameters.name);
+  } catch (error) {
+    throw error.cause == 409 && parameters.base ? Error(CONFLICT) : error;
+  } finally {
+    reloadAlerts();
+    await showWebhooks();
+  }
+}
+
 // Without a webhook, it adds one.
 function editWebhook(webhook) {
   const form = $('webhook-form').elements;
@@ -80,24 +96,18 @@ function editWebhook(webhook) {
   (form.login.onchange = showSecrets)();
   openDialog('webhook-dialog', async () => {
     // The node would let a stored webhook replace a file of the same name.
-    if (!webhook && storedWebhooks.some(({name}) => name == form.name.value))
+    if (!webhook && shownWebhooks.some(({name}) => name == form.name.value))
       throw Error('A webhook of this name exists; choose another name.');
-    const secrets = Object.keys(WEBHOOK_SECRETS).filter(key => !form[key].disabled).map(key => [key, form[key].value]);
-    await callWebhooks({name: form.name.value, base: webhook?.version ?? 0}, JSON.stringify({format: form.format.value,
+    const secrets = Object.keys(WEBHOOK_SECRETS).filter(key => !form[key].disabled)
+      .map(key => [key, key == 'password' ? form[key].value : form[key].value.trim()]);
+    await changeWebhook({name: form.name.value, base: webhook?.version ?? 0}, JSON.stringify({format: form.format.value,
       login: form.login.value, send_resolved: form.resolved.checked, ...Object.fromEntries(secrets)}));
-    webhookTests.delete(form.name.value);
-    reloadAlerts();
-    await showWebhooks();
   });
 }
 
 async function removeWebhook({name, version}) {
-  if (!confirm(`Remove the webhook ${name}? It then gets no more notifications.`)) return;
-  const {error} = await callWebhooks({name, base: version, drop: true}, '').catch(error => ({error}));
-  webhookTests.delete(name);
-  reloadAlerts();
-  await showWebhooks();
-  if (error) put('webhooks-error', error.message);
+  if (!confirm(`Remove the webhook ${name}? Notifications that still wait for it are discarded.`)) return;
+  await changeWebhook({name, base: version, drop: true}, '').catch(error => put('webhooks-error', error.message));
 }
 
 async function testWebhook(name) {
@@ -112,29 +122,53 @@ async function testWebhook(name) {
 
 // ---- The list ----
 
+// The status lags, so it may still have a webhook that was stored and is now removed.
+const onceStored = new Set();
+
+// The stored webhooks and those from files, each with the problems that the site lists for it.
+function listedWebhooks() {
+  const files = (statusBefore.rules?.webhooks ?? []).filter(({name}) => !onceStored.has(name));
+  return [...webhookList.stored, ...files.map(({name}) => ({name}))].map(webhook => ({...webhook,
+    problems: statusBefore.problems.filter(one => one.subject == `webhook ${webhook.name}`)
+      .map(({kind, count, cause}) => ({kind, count, cause}))}));
+}
+
+const webhookState = problems => make('div', {class: 'state'}, ...!problems.length ? [badge('plain', 'no backlog')]
+  : problems.map(({kind, count, cause}) => make('div', {class: 'detail'},
+    badge('bad', kind == 'flow_loss' ? `${count} lost` : count ? `${count} waiting` : 'failing'), ' ', cause)));
+
 // Only the form's own documents can be changed here, and a file of the nodes can only be tested.
 function webhookRow(webhook) {
-  const {name, format, version} = webhook, {style = '', text = ''} = webhookTests.get(name) ?? {};
+  const {name, format, version, problems} = webhook, {style = '', text = ''} = webhookTests.get(name) ?? {};
   const action = (title, onclick) => button(title, onclick, {class: 'small', 'aria-label': `${title} ${name}`});
   return [name, WEBHOOK_FORMATS[format] ?? (version ? 'Its own, from millrace config' : 'A file on the nodes'),
-    make('div', {class: 'detail ' + style, role: 'status'}, text),
+    webhookState(problems), make('div', {class: 'detail ' + style, role: 'status'}, text),
     make('div', {}, action('Test', () => testWebhook(name)),
       ...WEBHOOK_FORMATS[format] ? [' ', action('Change', () => editWebhook(webhook))] : [],
       ...version ? [' ', action('Remove', () => removeWebhook(webhook))] : [])];
 }
 
 function drawWebhooks() {
-  putScrolled('webhook-list', storedWebhooks.length
-    ? cardTable(['name', 'format', 'test', 'actions'], storedWebhooks.map(webhookRow))
+  const listed = listedWebhooks();
+  const stateIn = (list, name) => list.filter(one => one.name == name).map(one => [one.version, !one.problems.length]);
+  // A result is outdated once its webhook has changed, or has begun or ceased to fail.
+  for (const [name, {style}] of webhookTests)
+    if (style && !isSame(stateIn(listed, name), stateIn(shownWebhooks, name))) webhookTests.delete(name);
+  // A click would be lost if its button were replaced.
+  if (isSame([listed, [...webhookTests]], [shownWebhooks, shownTests])) return;
+  [shownWebhooks, shownTests] = [listed, [...webhookTests]];
+  putScrolled('webhook-list', listed.length
+    ? cardTable(['name', 'format', 'state', 'test', 'actions'], listed.map(webhookRow))
     : note('There are no webhooks. Add one to get each alert on a phone, in Teams or in Node-RED.'));
 }
 
-// The status also has the webhooks from files. It lags, so it may still have one that was stored and is now removed.
-const onceStored = new Set();
-
 async function showWebhooks() {
+  const own = webhookList = {stored: webhookList.stored};
   const {webhooks, error} = await callWebhooks({}).catch(error => ({error}));
+  // A slow response must not replace a newer one.
+  if (own != webhookList) return;
   const isRefused = error?.cause == 403;
+  Object.assign(own, {at: moment(), isRefused});
   // On a site without authentication, the message names the alternatives. Other users have no use for this card.
   $('webhooks').hidden = isRefused && !error.message.includes('access.required');
   $('add-webhook').hidden = $('webhook-list').hidden = isRefused;
@@ -142,7 +176,13 @@ async function showWebhooks() {
   put('webhooks-error', error ? error.message.replace(/^./, first => first.toUpperCase()) + '.' : '');
   if (error) return;
   for (const {name} of webhooks) onceStored.add(name);
-  const files = (statusBefore?.rules?.webhooks ?? []).filter(({name}) => !onceStored.has(name));
-  storedWebhooks = [...webhooks, ...files.map(({name}) => ({name}))];
+  own.stored = webhooks;
   drawWebhooks();
+}
+
+// Called every second. Each refusal would be recorded in the audit trail, so it is not repeated.
+function followWebhooks() {
+  if (webhookList.isRefused) return;
+  if (webhookList.at && since(webhookList.at) > ALERTS_REFRESH_MS) showWebhooks();
+  if (webhookList.stored) drawWebhooks();
 }

@@ -120,6 +120,8 @@ Test(alarm_document, any_text_stays_text)
         tag.name = random_text(&seed, false, &parts[6]);
         tag.value = random_text(&seed, false, &parts[7]);
         alarm_put_tag(&tags, tag);
+        if (round % 2 == 0 && !slice_is(tag.name, "<<"))
+            alarm_put_tag(&tags, (struct tag){tag.name, sent.alarm.field});
         sent.alarm.tags = bytes_text(&tags);
         cr_assert_eq(alarm_document_put(NAME, &sent, &text), ERR_OK, "%s", err_detail());
         cr_assert_eq(alarm_document_read(NAME, bytes_text(&text), &read), ERR_OK, "%s\n%.*s",
@@ -150,7 +152,9 @@ Test(alarm_document, a_faulty_alarm_is_refused_with_its_cause)
         {ONE("alarm: {table: t, field: f, silent: 5m}"), "the key for has the duration"},
         {ONE("alarm: {table: t, field: f, silent: true}"), "at least 1s"},
         {ONE("alarm: {table: t, field: f, equal: a, tags: {a: 1, a: 2}}"), "twice"},
-        {ONE("alarm: {table: t, field: f, equal: a, tags: {a: [1]}}"), "single value"},
+        {ONE("alarm: {table: t, field: f, equal: a, tags: {a: [1, 2], b: 1, a: 3}}"), "twice"},
+        {ONE("alarm: {table: t, field: f, equal: a, tags: {a: [[1]]}}"), "single value"},
+        {ONE("alarm: {table: t, field: f, equal: a, tags: {a: []}}"), "at least one"},
         {ONE("alarm: {table: \"t\\0\", field: f, equal: a}"), "NUL"},
         {ONE("alarm: {table: t, field: f, equal: a, created: -1}"), "milliseconds"},
         {ONE("alarm: {table: t, field: f, equal: a, dismissed: [{labels: {}}]}"), "no time"},
@@ -162,6 +166,19 @@ Test(alarm_document, a_faulty_alarm_is_refused_with_its_cause)
                      ERR_INVALID);
         cr_expect_not_null(strstr(err_detail(), cases[i][1]), "%zu: %s", i, err_detail());
     }
+}
+
+Test(alarm_document, a_list_of_values_waits_until_all_nodes_can_read_it)
+{
+    struct slice list =
+        slice_from_text(ONE("alarm: {table: t, field: f, above: 5, tags: {a: [1, 2]}}"));
+
+    cr_assert_eq(alarm_document_check_level("rules/a.yml", list, ALARM_LISTS_LEVEL - 1),
+                 ERR_INVALID);
+    cr_assert_not_null(strstr(err_detail(), "finalized"));
+    cr_assert_eq(alarm_document_check_level(NAME, list, ALARM_LISTS_LEVEL), ERR_OK);
+    cr_assert_eq(alarm_document_check_level(NAME, slice_from_text(golden), ALARM_LISTS_LEVEL - 1),
+                 ERR_OK);
 }
 
 Test(alarm_document, storing_leaves_space_for_other_documents)

@@ -668,6 +668,37 @@ Test(alarm_state, a_deadband_keeps_an_alert_firing_but_raises_none)
     }
 }
 
+Test(alarm_state, a_summary_has_the_present_value_within_the_deadband)
+{
+    store_alarm(HOT ",\"deadband\":10");
+    write_at("a", SECOND, "temp=300");
+    write_at("a", 2 * SECOND, "temp=245");
+    cr_assert_eq(phase_at(10 * SECOND), RULE_FIRING);
+    cr_assert_str_eq(annotation("summary"), "temp of oven (id=a) is 300, above 250.");
+    cr_assert_eq(phase_at(20 * SECOND), RULE_FIRING);
+    cr_assert_str_eq(annotation("summary"),
+                     "temp of oven (id=a) is 245, within the deadband after it was above 250.");
+}
+
+Test(alarm_state, a_list_selects_exactly_its_values_also_among_late_rows)
+{
+    store_alarm(HOT ",\"tags\":{\"id\":[\"a\",\"b.\"]}");
+    for (int i = 0; i < 4; i++)
+        write_at((const char *[]){"a", "b.", "bb", "aa"}[i], 5 * MINUTE, "temp=20");
+    cr_assert_eq(phase_at(5 * MINUTE), RULE_INACTIVE);
+    for (int i = 0; i < 2; i++) {
+        write_at((const char *[]){"bb", "aa"}[i], MINUTE, "temp=300");
+        write_at((const char *[]){"bb", "aa"}[i], 6 * MINUTE, "temp=300");
+    }
+    evaluate(6 * MINUTE);
+    cr_assert(!site.outcome.has_transition);
+    write_at("a", 2 * MINUTE, "temp=300");
+    write_at("b.", 7 * MINUTE, "temp=300");
+    evaluate(7 * MINUTE);
+    cr_assert_neq(find_alert("a", true).ms[RULE_FIRED], 0);
+    cr_assert_neq(alert_of("b.").ms[RULE_FIRED], 0);
+}
+
 /* ---- Outages ------------------------------------------------------------------------------- */
 
 Test(alarm_state, an_outage_is_no_silence)
