@@ -28,6 +28,7 @@
 #include "storage/query/query.h"
 
 struct allowance;
+struct columns;
 struct buf;
 struct worker;
 
@@ -175,6 +176,9 @@ struct query_request {
     bool in_snapshot;
     uint64_t index;       /* With `in_snapshot`: read at this log index; 0: at the newest. */
     atomic_bool canceled; /* Nobody wants the answer: router_cancel() sets it, the pool reads it. */
+    /* Borrowed until done(), or NULL. If this node scans a slice, it puts the rows there, and
+     * makes no part of them. */
+    struct columns *slice;
     /* The result. */
     struct query_part *parts; /* Owned. */
     uint32_t part_count;

@@ -25,11 +25,11 @@
 
 #include "storage/scan/scan.h"
 
-/** Execute a query with slice.on. The result is one batch (enum order_column), or none if there are
- * no more rows. ret_next->series is QUERY_PLACE_END if no rows follow, and otherwise 0. The errors
- * are those of scan_found(). */
+/** Execute a query with slice.on. The caller owns `ret_rows` (enum order_column), which is empty if
+ * there are no more rows. ret_next->series is QUERY_PLACE_END if no rows follow, and otherwise 0.
+ * The errors are those of scan_found(). */
 MUST_CHECK enum err scan_slice(const struct snapshot *snapshot, const struct query *query,
-                               const struct scan_limits *limits, scan_batch_cb take, void *arg,
+                               const struct scan_limits *limits, struct columns *ret_rows,
                                struct query_place *ret_next);
 
 #endif

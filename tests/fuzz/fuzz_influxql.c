@@ -90,7 +90,7 @@ static enum err scan(const struct query *query, struct job_request *request)
     if (query->row_set)
         return scan_row_set(shard, query, &limits, take_batch, &request->columns, &request->next);
     if (query->slice.on)
-        return scan_slice(shard, query, &limits, take_batch, &request->columns, &request->next);
+        return scan_slice(shard, query, &limits, &request->columns, &request->next);
     if (query->agg == QUERY_RAW)
         return scan_page(shard, query, &limits, take_batch, &request->columns, &request->next);
     err = aggregate_new(query, limits.memory_bytes, &aggregate);

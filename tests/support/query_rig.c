@@ -354,7 +354,7 @@ static enum err scan_shard(const struct snapshot *shard, const struct query *que
     if (query->row_set)
         return scan_row_set(shard, query, &limits, take_batch, &request->columns, &request->next);
     if (query->slice.on)
-        return scan_slice(shard, query, &limits, take_batch, &request->columns, &request->next);
+        return scan_slice(shard, query, &limits, &request->columns, &request->next);
     return scan_page(shard, query, &limits, take_batch, &request->columns, &request->next);
 }
 

@@ -122,6 +122,7 @@ struct run_request {
     struct query_request request; /* First, so that both are freed together. */
     struct query_run *run;
     bool is_discarded;
+    struct columns slice;     /* Owned: what `request.slice` points to, unless that is NULL. */
     struct query delegated[]; /* Only if the scan is delegated: a shallow copy of the query. */
 };
 
@@ -446,6 +447,10 @@ static void take_parts(struct query_run *run, struct query_request *request)
         if (err != ERR_OK)
             fail(run, err, err_detail());
     }
+    if (request->slice != NULL && request->slice->rows > 0 && run->code == ERR_OK) {
+        run->rows += request->slice->rows;
+        run->sink.whole(run->sink.ctx, request->slice);
+    }
 }
 
 /* Whether an error may pass, so that it is worth asking again. ERR_CANCELED: the shard's node
@@ -648,19 +653,25 @@ static void take_answer(struct run_request *asked)
     }
 }
 
+static void free_request(struct run_request *asked)
+{
+    columns_fini(&asked->slice);
+    router_free_query(&asked->request);
+}
+
 static void shard_answered(struct route *route)
 {
     struct run_request *asked = (struct run_request *)route;
     struct query_run *run = asked->run;
 
     if (asked->is_discarded) {
-        router_free_query(&asked->request);
+        free_request(asked);
         run->discarded--;
         free_if_unused(run);
         return;
     }
     take_answer(asked);
-    router_free_query(&asked->request);
+    free_request(asked);
     (void)end_if_done(run);
 }
 
@@ -695,6 +706,8 @@ static void ask_shard(struct query_run *run, uint32_t number, uint64_t now_ms)
         (struct route){.kind = ROUTE_QUERY, .origin = run->worker, .done = shard_answered};
     asked->request.shard = number;
     asked->request.query = &run->message.query;
+    if (run->sink.whole != NULL && run->message.query.slice.on && run->message.query.page.on)
+        asked->request.slice = &asked->slice;
     asked->request.timeout_ms =
         (uint32_t)(run->deadline_ms > now_ms ? run->deadline_ms - now_ms : 1);
     asked->request.in_snapshot = run->sink.snapshot != NULL;

@@ -31,8 +31,9 @@ struct query_sink {
     void (*batch)(void *ctx, struct buf *columns);
     /* Called once, after the last batch. The query is freed afterwards. `end` is borrowed. */
     void (*end)(void *ctx, const struct message_query_end *end);
-    /* If not NULL, it gets the result of an aggregate in place of `batch`, not encoded. To keep the
-     * columns, copy the struct and zero it. Rows of a group share the bytes of their tags. */
+    /* If not NULL, it gets a whole result that this node has made in place of `batch`, not encoded:
+     * that of an aggregate, or the slice of one shard. To keep the columns, copy the struct and
+     * zero it. Rows of an aggregate's group share the bytes of their tags. */
     void (*whole)(void *ctx, struct columns *columns);
     /* Borrowed until `end` or query_abandon(): the rows to read, which the responses complete. Only
      * one query at a time may read a shard that has not responded yet. NULL: the present rows. */

@@ -408,7 +408,7 @@ static enum err scan(const struct snapshot *snapshot, const struct query *query,
     enum err err;
 
     if (query->slice.on)
-        return scan_slice(snapshot, query, limits, take_batch, &request->columns, &request->next);
+        return scan_slice(snapshot, query, limits, &request->columns, &request->next);
     if (query->functions.size > 0)
         return scan_summary(snapshot, query, limits, take_batch, &request->columns);
     if (query->about != QUERY_ROWS)

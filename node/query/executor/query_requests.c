@@ -8,10 +8,10 @@
  *
  * APPROACH  Up to IN_FLIGHT_MAX requests run at once. The worker only keeps references to their
  *           encoded batches, and checks that the sum would fit the job's account. The job's thread
- *           decodes them before the next step. An aggregate arrives already merged, as columns, and
- *           is charged at once. A result that is too large fails only its own request, so that the
- *           job can request less. Any other error stops the sending, and is reported for the whole
- *           step.
+ *           decodes them before the next step. A merged aggregate, or a slice from this node,
+ *           arrives as columns and is charged at once. A result that is too large fails only its
+ *           own request, so that the job can request less. Any other error stops the sending, and
+ *           is reported for the whole step.
  *
  * EXAMPLE  A step has six requests, each for all three shards, in a new snapshot. Request 0 is sent
  *          alone, because its responses fix the log index of each shard. Then 1 to 4 are sent

@@ -488,8 +488,7 @@ static bool read_slice(struct query *query, struct columns *result, char after[O
     struct columns slice = {0};
     struct query_place next;
 
-    cr_assert_eq(scan_slice(snapshot, query, &limits, take_batch, &slice, &next), ERR_OK, "%s",
-                 err_detail());
+    cr_assert_eq(scan_slice(snapshot, query, &limits, &slice, &next), ERR_OK, "%s", err_detail());
     for (uint32_t row = 0; row < slice.rows; row++) {
         struct slice key =
             columns_text(&slice.columns[ORDER_KEY], slice.columns[ORDER_SERIES].values[row]);

@@ -57,9 +57,8 @@ struct reading {
     uint32_t numbers[2 * SERIES], count;
 };
 
-static enum err take_slice(void *arg, const struct columns *slice)
+static void take_slice(struct reading *reading, const struct columns *slice)
 {
-    struct reading *reading = arg;
     const struct column *columns = slice->columns;
     uint32_t last = slice->rows - 1;
     struct slice key = columns_text(&columns[ORDER_KEY], columns[ORDER_SERIES].values[last]);
@@ -68,7 +67,6 @@ static enum err take_slice(void *arg, const struct columns *slice)
         reading->numbers[reading->count++] = (uint32_t)columns[ORDER_FIELDS].values[row];
     (void)snprintf(reading->after, sizeof reading->after, "%.*s", (int)key.size, key.data);
     reading->query.slice.after_ns = (int64_t)columns[ORDER_TIME].values[last];
-    return ERR_OK;
 }
 
 static void begin(struct reading *reading, int64_t from_ns, uint32_t bytes)
@@ -89,9 +87,13 @@ static bool read_slice(struct store_rig *rig, struct reading *reading)
     struct scan_limits limits = {.memory_bytes = 200000, .result_bytes = 1 << 20};
     struct snapshot *snapshot = store_snapshot(rig->store, &reading->query);
     struct query_place next = {0};
+    struct columns slice;
 
     CHECK(scan_load(snapshot, &reading->query, &limits) == ERR_OK);
-    CHECK(scan_slice(snapshot, &reading->query, &limits, take_slice, reading, &next) == ERR_OK);
+    CHECK(scan_slice(snapshot, &reading->query, &limits, &slice, &next) == ERR_OK);
+    if (slice.rows > 0)
+        take_slice(reading, &slice);
+    columns_fini(&slice);
     snapshot_free(snapshot);
     return next.series != QUERY_PLACE_END;
 }

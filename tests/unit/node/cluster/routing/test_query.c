@@ -683,6 +683,29 @@ Test(query, only_an_encoded_aggregate_is_limited_to_the_rows_of_a_batch, .timeou
     }
 }
 
+Test(query, passes_on_a_slice_of_this_node_as_columns_unless_it_fails)
+{
+    struct query_sink sink = {.batch = batch_cb, .end = end_cb, .whole = whole_cb};
+    struct message_query message = plain();
+
+    message.query.page = (struct query_page){.on = true, .shard = 1};
+    message.query.slice = (struct query_slice){.on = true, .bytes = 1000};
+    for (int fails = 0; fails <= 1; fails++) {
+        struct query_request *request;
+
+        batch_rows = end_count = 0;
+        cr_assert_eq(query_start(&worker, &message, &sink, &run), ERR_OK, "%s", err_detail());
+        request = take(0);
+        cr_assert_eq(columns_row(request->slice), ERR_OK);
+        cr_assert_eq(columns_set_field(request->slice, "a", FIELD_INT, 0), ERR_OK);
+        cr_assert_eq(columns_set_field(request->slice, "b", FIELD_INT, 1), ERR_OK);
+        end_request(request, fails ? ERR_LIMIT : ERR_OK);
+        cr_assert_eq(end_count, 1);
+        cr_assert_eq(batch_rows, !fails);
+        cr_assert_eq(end.rows, !fails);
+    }
+}
+
 /* ---- Snapshots ----------------------------------------------------------------------------- */
 
 enum { HOLDER = 3, INDEX = 40 };

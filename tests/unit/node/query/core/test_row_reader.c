@@ -102,15 +102,15 @@ static void open_site(struct site *site, uint64_t seed, uint32_t time_count)
         write_block(site, 1 + below(site, 60));
 }
 
-static enum err take_batch(void *arg, const struct columns *batch)
+/* As a slice from another node. */
+static void encode_and_decode(struct columns *slice)
 {
     struct bytes bytes = {0};
-    enum err err;
 
-    columns_encode(batch, &bytes);
-    err = columns_decode(bytes.data, bytes.size, arg);
+    columns_encode(slice, &bytes);
+    columns_fini(slice);
+    cr_assert_eq(columns_decode(bytes.data, bytes.size, slice), ERR_OK);
     bytes_fini(&bytes);
-    return err;
 }
 
 static void serve(struct site *site, struct job_env *env, struct job_request *request)
@@ -120,9 +120,10 @@ static void serve(struct site *site, struct job_env *env, struct job_request *re
         store_snapshot(site->shards[request->query.page.shard].store, &request->query);
 
     CHECK(scan_load(snapshot, &request->query, &limits) == ERR_OK);
-    cr_assert_eq(scan_slice(snapshot, &request->query, &limits, take_batch, &request->columns,
-                            &request->next),
+    cr_assert_eq(scan_slice(snapshot, &request->query, &limits, &request->columns, &request->next),
                  ERR_OK, "%s", err_detail());
+    if (request->query.page.shard % 2 == 1)
+        encode_and_decode(&request->columns);
     cr_assert_leq(request->columns.rows, request->query.slice.bytes / (4 * 9) + 1);
     snapshot_free(snapshot);
     request->charged = columns_bytes(&request->columns);
