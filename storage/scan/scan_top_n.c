@@ -266,12 +266,27 @@ struct scan_ticks scan_top_n_group_wanted(const struct scan_top_n *top, uint32_t
     return wanted_of(top, group, 0, UINT32_MAX);
 }
 
+/* A scan of all fields has no columns before its first rows. Taking its rows for narrow ones would
+ * make each slice of a wide table read all the rest of it. A block of the head does not tell its
+ * fields, but a reader lists them unless they are too many. */
+static uint64_t guess_row_size(const struct scan_top_n *top)
+{
+    const struct snapshot *snapshot = top->decode->snapshot;
+    uint32_t fields = 0;
+
+    for (uint32_t i = 0; top->decode->column_count == 0 && i < snapshot->source_count; i++) {
+        const struct snapshot_source *source = &snapshot->sources[i];
+
+        fields = max_u32(fields, source->segment != NULL ? source->fields : QUERY_FIELDS_MAX);
+    }
+    return row_size(top) + (uint64_t)fields * CELL_SIZE;
+}
+
 uint64_t scan_top_n_rows_left(const struct scan_top_n *top, double series_rows)
 {
-    uint64_t size = row_size(top) + top->key_size / (uint64_t)(series_rows > 1 ? series_rows : 1);
+    uint64_t key_share = top->key_size / (uint64_t)(series_rows > 1 ? series_rows : 1);
+    uint64_t size = top->settled > 0 ? top->bytes / top->settled : guess_row_size(top) + key_share;
 
-    if (top->settled > 0)
-        size = top->bytes / top->settled;
     return top->bytes < top->bytes_max ? (top->bytes_max - top->bytes) / size + 1 : 1;
 }
 

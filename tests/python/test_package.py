@@ -80,6 +80,20 @@ def test_a_frame_may_have_more_fields_than_a_row(db):
         db.write_columns("t", [T], {f"v{at}": [1] for at in range(9000)})
 
 
+@pytest.mark.parametrize("names", [300, 2040])
+def test_a_sparse_table_comes_back_exactly(db, names):
+    """Most columns of a block are empty, and the shards have different ones."""
+    random, kinds = np.random.default_rng(names), [float, int, str, lambda number: number % 2 == 0]
+    written = [{f"v{name:04}": kinds[name % 4](at + name) for name in random.choice(names, 3).tolist()}
+               for at in range(1100)]
+    for at, fields in enumerate(written):
+        db.write("t", fields, {"plc": f"p{at % 7}"}, T + at, precision="ns")
+    db.flush()
+    result = db.query("SELECT * FROM t")
+    assert [{name: value for name, value in zip(result.columns, row) if value is not None} for row in result] == [
+        {"time": T + at, "plc": f"p{at % 7}", **fields} for at, fields in enumerate(written)]
+
+
 def test_rows_come_back_exactly(db):
     db.write("t", {"f": 0.1, "i": -2**63, "u": millrace.Unsigned(2**64 - 1), "b": True, "s": "größe\0\n"},
              {"host": "a", "id": 7, "none": None}, T)

@@ -142,7 +142,7 @@ void statement_block_encode(const int64_t *times_ns, const struct points *values
             memset(present, 0, rows);
         else
             memcpy(present, points->present + first, rows);
-        if (points->type == FIELD_FLOAT)
+        if (points->type == FIELD_FLOAT && memchr(present, 1, rows) != NULL)
             points_drop_nans(&(struct points){FIELD_FLOAT, column.values, present, NULL}, rows);
         columns_encode_column(&column, rows, out);
     }

@@ -10,6 +10,7 @@ enum {
     STRINGS_MAX = 256 * 1024,
     MERGED_ROWS_MAX = 1024, /* The most rows in a run that has several slices. */
     SLOTS = 128,
+    CELLS_AT_ONCE = 16,
 };
 
 static const char WHAT[] = "a run of rows";
@@ -223,42 +224,6 @@ static inline const struct column *column_of(const struct row_slice *slice, uint
     return at != 0 ? &slice->columns.columns[at] : NULL;
 }
 
-static size_t strings_size(const struct row_columns *columns, struct row_pick pick)
-{
-    size_t size = 0;
-
-    for (uint32_t i = 0; i < columns->count; i++) {
-        const struct row_column *wanted = &columns->wanted[i];
-        const struct column *column;
-
-        if (wanted->type != FIELD_STRING || wanted->field == ROW_NO_FIELD || wanted->tag != NULL)
-            continue;
-        column = column_of(pick.slice, wanted->field);
-        if (column != NULL && column->type == FIELD_STRING && column->present[pick.row])
-            size += column_string_size(column->values[pick.row]);
-    }
-    return size;
-}
-
-/* The strings of a column share one text, so those of several slices have to be copied. Reserve
- * memory for that, and return the number of picks that it holds, which may be 0. */
-static uint32_t reserve_strings(struct row_columns *columns, const struct row_pick *picks,
-                                uint32_t count)
-{
-    size_t size = 0, size_max = buffer_max(columns, STRINGS_MAX);
-    uint32_t rows = 0;
-
-    for (; rows < count; rows++) {
-        size_t more = strings_size(columns, picks[rows]);
-
-        if (more > size_max - size)
-            break;
-        size += more;
-    }
-    columns->strings.size = 0;
-    return reserve(columns, &columns->strings, size, size_max) ? rows : 0;
-}
-
 /* The number of picks at the start that are consecutive rows of one slice. */
 static uint32_t count_consecutive(const struct row_pick *picks, uint32_t count)
 {
@@ -270,13 +235,19 @@ static uint32_t count_consecutive(const struct row_pick *picks, uint32_t count)
     return rows;
 }
 
+/* Whether some of these rows have a value that a run of this type can take. */
+static bool has_values(const struct column *column, unsigned type, uint32_t row, uint32_t count)
+{
+    return column != NULL &&
+           (column->type == type ||
+            (field_type_is_number(column->type) && field_type_is_number(type))) &&
+           memchr(column->present + row, 1, count) != NULL;
+}
+
 static void copy_field(const struct column *column, uint32_t row, uint32_t count,
                        struct points *points)
 {
-    bool casts =
-        column != NULL && field_type_is_number(column->type) && field_type_is_number(points->type);
-
-    if (column == NULL || (column->type != points->type && !casts)) {
+    if (!has_values(column, points->type, row, count)) {
         memset(points->present, 0, count);
         return;
     }
@@ -331,61 +302,133 @@ static void scatter(const struct merged *merged, const struct stretch *stretch,
         bits[targets[i]] = values[i];
 }
 
-static void gather_numbers(const struct merged *merged, uint32_t count, uint32_t field,
-                           const struct points to)
+/* Whether each row of the run has a value of this type. */
+static bool is_dense(const struct merged *merged, uint32_t field, unsigned type)
 {
-    memset(to.present, 1, count);
-    for (const struct stretch *stretch = merged->stretches;
-         stretch < merged->stretches + merged->count; stretch++) {
+    for (uint32_t i = 0; i < merged->count; i++) {
+        const struct stretch *stretch = &merged->stretches[i];
         const struct column *column = column_of(stretch->slice, field);
-        const uint16_t *targets = merged->targets + stretch->first;
 
-        if (column == NULL || column->type != to.type) {
-            for (uint32_t i = 0; i < stretch->count; i++)
-                copy_field(
-                    column, stretch->row + i, 1,
-                    &(struct points){to.type, to.bits + targets[i], to.present + targets[i], NULL});
-            continue;
+        if (column == NULL || column->type != type ||
+            memchr(column->present + stretch->row, 0, stretch->count) != NULL)
+            return false;
+    }
+    return true;
+}
+
+/* Skip to each value, so that nulls cost next to nothing. Copying a few cells from there on is
+ * faster than finding out which of them are null. */
+static void scatter_sparse(const struct stretch *stretch, const uint16_t *targets,
+                           const struct column *column, const struct points to)
+{
+    const uint8_t *present = column->present + stretch->row, *next;
+    const uint64_t *values = column->values + stretch->row;
+    uint32_t count = stretch->count;
+
+    for (uint32_t i = 0; (next = memchr(present + i, 1, count - i)) != NULL;) {
+        uint32_t end;
+
+        i = (uint32_t)(next - present);
+        for (end = min_u32(count, i + CELLS_AT_ONCE); i < end; i++) {
+            to.present[targets[i]] = present[i];
+            to.bits[targets[i]] = values[i];
         }
-        if (memchr(column->present + stretch->row, 1, stretch->count) != NULL)
-            scatter(merged, stretch, column, to.bits);
-        if (memchr(column->present + stretch->row, 0, stretch->count) == NULL)
-            continue;
-        for (uint32_t i = 0; i < stretch->count; i++)
-            to.present[targets[i]] = column->present[stretch->row + i];
     }
 }
 
-static void gather_strings(struct row_columns *columns, const struct row_pick *picks,
-                           uint32_t count, uint32_t field, struct points *points)
+/* Make the cells that were copied from a column of another type or text valid in the run. */
+static void convert(struct row_columns *columns, const uint16_t *targets, uint32_t count,
+                    const struct column *column, const struct points to)
 {
     for (uint32_t i = 0; i < count; i++) {
-        const struct column *column = column_of(picks[i].slice, field);
+        uint64_t *bits = &to.bits[targets[i]];
+        uint32_t size;
 
-        points->present[i] =
-            column != NULL && column->type == FIELD_STRING && column->present[picks[i].row];
-        if (points->present[i])
-            points->bits[i] = append(&columns->strings, columns_text(column, picks[i].row));
+        if (!to.present[targets[i]])
+            continue;
+        size = column_string_size(*bits);
+        if (to.type != FIELD_STRING)
+            *bits = points_cast(column->type, to.type, *bits);
+        else if (size > 0)
+            *bits = append(
+                &columns->strings,
+                (struct slice){bytes_text(&column->text).data + column_string_offset(*bits), size});
+        else
+            *bits = 0;
     }
-    points->text = columns->strings.data;
+}
+
+static void gather_field(struct row_columns *columns, const struct merged *merged, uint32_t count,
+                         uint32_t field, struct points *points)
+{
+    bool has_all = is_dense(merged, field, points->type);
+
+    memset(points->present, has_all, count);
+    for (uint32_t i = 0; i < merged->count; i++) {
+        const struct stretch *stretch = &merged->stretches[i];
+        const struct column *column = column_of(stretch->slice, field);
+        const uint16_t *targets = merged->targets + stretch->first;
+
+        if (has_all)
+            scatter(merged, stretch, column, points->bits);
+        else if (has_values(column, points->type, stretch->row, stretch->count))
+            scatter_sparse(stretch, targets, column, *points);
+        else
+            continue;
+        if (column->type != points->type || points->type == FIELD_STRING)
+            convert(columns, targets, stretch->count, column, *points);
+    }
+    if (points->type == FIELD_STRING)
+        points->text = columns->strings.data;
+}
+
+/* The size of the strings of a run. */
+static uint64_t strings_size(const struct row_columns *columns, const struct merged *merged)
+{
+    uint64_t size = 0;
+
+    for (uint32_t i = 0; i < columns->count; i++) {
+        const struct row_column *wanted = &columns->wanted[i];
+
+        if (wanted->type != FIELD_STRING || wanted->field == ROW_NO_FIELD || wanted->tag != NULL)
+            continue;
+        for (const struct stretch *stretch = merged->stretches;
+             stretch < merged->stretches + merged->count; stretch++) {
+            const struct column *column = column_of(stretch->slice, wanted->field);
+
+            if (!has_values(column, FIELD_STRING, stretch->row, stretch->count))
+                continue;
+            for (uint32_t row = stretch->row; row < stretch->row + stretch->count; row++)
+                size += column->present[row] ? column_string_size(column->values[row]) : 0;
+        }
+    }
+    return size;
+}
+
+/* The strings of a column share one text, so those of several slices have to be copied. Reserve
+ * memory for that. False: they do not fit. */
+static bool reserve_strings(struct row_columns *columns, const struct merged *merged)
+{
+    size_t size_max = buffer_max(columns, STRINGS_MAX);
+    uint64_t size = strings_size(columns, merged);
+
+    columns->strings.size = 0;
+    return size <= size_max && reserve(columns, &columns->strings, (size_t)size, size_max);
 }
 
 /* ---- Runs ---------------------------------------------------------------------------------- */
 
+/* `merged` is NULL if the picks are consecutive. */
 static void gather(struct row_columns *columns, const struct row_pick *picks, uint32_t count,
-                   bool consecutive)
+                   const struct merged *merged)
 {
-    struct merged merged;
-
-    if (consecutive)
+    if (merged == NULL)
         memcpy(columns->words, picks->slice->columns.columns[ORDER_TIME].values + picks->row,
                count * sizeof *columns->words);
-    else
-        find_stretches(picks, count, &merged);
-    for (uint32_t i = 0; !consecutive && i < merged.count; i++) {
-        const struct stretch *stretch = &merged.stretches[i];
+    for (uint32_t i = 0; merged != NULL && i < merged->count; i++) {
+        const struct stretch *stretch = &merged->stretches[i];
 
-        scatter(&merged, stretch, &stretch->slice->columns.columns[ORDER_TIME], columns->words);
+        scatter(merged, stretch, &stretch->slice->columns.columns[ORDER_TIME], columns->words);
     }
     for (uint32_t i = 0, tag = 0; i < columns->count; i++) {
         const struct row_column *wanted = &columns->wanted[i];
@@ -398,18 +441,17 @@ static void gather(struct row_columns *columns, const struct row_pick *picks, ui
             gather_tag(columns, tag++, count, points);
         else if (wanted->field == ROW_NO_FIELD)
             memset(points->present, 0, count);
-        else if (consecutive)
+        else if (merged == NULL)
             copy_field(column_of(picks->slice, wanted->field), picks->row, count, points);
-        else if (wanted->type == FIELD_STRING)
-            gather_strings(columns, picks, count, wanted->field, points);
         else
-            gather_numbers(&merged, count, wanted->field, *points);
+            gather_field(columns, merged, count, wanted->field, points);
     }
 }
 
 enum err row_columns_gather(struct row_columns *columns, const struct row_pick *picks,
                             uint32_t count, struct order_tags *scratch, struct row_run *ret_run)
 {
+    struct merged merged;
     uint32_t consecutive;
 
     CHECK(count > 0 && count <= columns->rows_max);
@@ -425,10 +467,13 @@ enum err row_columns_gather(struct row_columns *columns, const struct row_pick *
         count = found;
     }
     consecutive = count_consecutive(picks, count);
-    count = max_u32(consecutive, min_u32(count, MERGED_ROWS_MAX));
-    if (consecutive < count && columns->string_count > 0)
-        count = (uint32_t)max_u64(consecutive, reserve_strings(columns, picks, count));
-    gather(columns, picks, count, count == consecutive);
+    for (count = min_u32(count, MERGED_ROWS_MAX); count > consecutive; count /= 2) {
+        find_stretches(picks, count, &merged);
+        if (columns->string_count == 0 || reserve_strings(columns, &merged))
+            break;
+    }
+    count = max_u32(count, consecutive);
+    gather(columns, picks, count, count > consecutive ? &merged : NULL);
     *ret_run = (struct row_run){count, (int64_t *)columns->words, columns->points, NULL};
     return ERR_OK;
 }

@@ -35,8 +35,11 @@
 enum {
     STEP_CELLS = 1 << 18, /* A step ends after this many cells, even if it writes none. */
     RUN_COST = 32,        /* A run or a stretch counts as this many cells more. */
-    RUN_ROWS_MAX = 512,
-    RUN_CELLS_MAX = 1 << 15,
+    RUN_ROWS_MAX = 1024,
+    RUN_CELLS = 1 << 15, /* So many stay in the CPU's cache. */
+    /* A wider run may still have this many rows. Each of its columns takes some work, even one that
+     * has no value. */
+    WIDE_RUN_ROWS = 248,
     RUN_SHARE = 512, /* A run has at most one cell for this many bytes of the account. */
 };
 
@@ -378,6 +381,11 @@ static void extend_markers(struct rows_job *job)
     }
 }
 
+static bool is_all_null(const uint8_t *present, uint32_t count)
+{
+    return present[0] == 0 && memcmp(present, present + 1, count - 1) == 0;
+}
+
 /* Mark the rows in which a field has a value. Returns whether all have one. */
 static bool mark_kept(struct rows_job *job)
 {
@@ -387,14 +395,14 @@ static bool mark_kept(struct rows_job *job)
     for (uint32_t i = 0; i < job->plan->input_count; i++) {
         const uint8_t *present = job->run.columns[i].present;
 
-        if (job->columns[i].field == ROW_NO_FIELD)
+        if (job->columns[i].field == ROW_NO_FIELD || is_all_null(present, count))
             continue;
         if (memchr(present, 0, count) == NULL)
             return true;
         for (uint32_t row = 0; row < count; row++)
             kept[row] |= present[row];
     }
-    return false;
+    return memchr(kept, 0, count) == NULL;
 }
 
 static void drop_empty_rows(struct rows_job *job)
@@ -707,11 +715,20 @@ static uint32_t count_columns(const struct influxql_plan *plan)
     return plan->input_count;
 }
 
+static uint32_t count_run_rows(const struct influxql_plan *plan, uint64_t end)
+{
+    uint64_t width = plan->formula.count + 3;
+    uint64_t cells = max_u64(RUN_CELLS, min_u64(end, WIDE_RUN_ROWS) * width);
+
+    cells = min_u64(cells, plan->with->env->memory.limit / RUN_SHARE);
+    return (uint32_t)min_u64(RUN_ROWS_MAX, 1 + cells / width);
+}
+
 enum err influxql_rows_new(const struct influxql_plan *plan, struct job **ret_job)
 {
     const struct influxql_clauses *clauses = plan->clauses;
     struct job_env *env = plan->with->env;
-    uint64_t cells = min_u64(RUN_CELLS_MAX, env->memory.limit / RUN_SHARE);
+    uint64_t end = clauses->limit > 0 ? clauses->offset + clauses->limit : UINT64_MAX;
     struct rows_job *job = job_memory_take(&env->memory, 1, sizeof *job, "a run of rows");
 
     if (job == NULL)
@@ -721,9 +738,9 @@ enum err influxql_rows_new(const struct influxql_plan *plan, struct job **ret_jo
         .plan = plan,
         .transforms = plan->input_count > 0 && plan->inputs[0].transform_count > 0,
         .keeps_series = influxql_subquery_keeps_series(plan),
-        .rows_max = (uint32_t)min_u64(RUN_ROWS_MAX, 1 + cells / (plan->formula.count + 3)),
+        .rows_max = count_run_rows(plan, end),
         .column_count = count_columns(plan),
-        .end = clauses->limit > 0 ? clauses->offset + clauses->limit : UINT64_MAX,
+        .end = end,
         .arena = {.memory = &env->memory, .what = "a run of rows"},
     };
     if (!take_arrays(job)) {
