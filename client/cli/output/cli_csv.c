@@ -2,6 +2,7 @@
 
 #include "client/cli/read/formula.h"
 #include "storage/text/number_text.h"
+#include "storage/text/plain_text.h"
 #include "storage/text/quoted_text.h"
 
 void cli_csv_time(struct cli_csv *line, struct slice text)
@@ -22,25 +23,6 @@ void cli_csv_begin_cell(struct cli_csv *line, uint32_t column)
     line->column = column;
 }
 
-/* Whether the text has no quote, comma, semicolon or control byte. Subtracting sets the high bit of
- * a byte that is too small, and a borrow can only add others. */
-static bool is_plain_cell(struct slice text)
-{
-    const uint64_t ones = UINT64_C(0x0101010101010101);
-    uint64_t found = 0, word = ones * 'a';
-
-    for (size_t i = 0; text.size < 8 && i < text.size; i++)
-        word = word << 8 | (uint8_t)text.data[i];
-    for (size_t at = 0; at < text.size; at += 8) {
-        if (text.size >= 8)
-            memcpy(&word, text.data + (at + 8 < text.size ? at : text.size - 8), 8);
-        found |= ((word - ones * ' ') | ((word ^ ones * '"') - ones) |
-                  ((word ^ ones * ',') - ones) | ((word ^ ones * ';') - ones)) &
-                 ~word;
-    }
-    return (found & ones << 7) == 0;
-}
-
 /* A spreadsheet may split at all usual separators, which would start a cell after them. */
 static bool has_inner_formula(struct slice text)
 {
@@ -54,12 +36,14 @@ static bool has_inner_formula(struct slice text)
 void cli_csv_text(struct cli_csv *line, uint32_t column, struct slice text, bool quote)
 {
     bool escape = !line->verbatim && formula_needs_escape(text);
+    char *at;
 
     cli_csv_begin_cell(line, column);
     line->has_formula |= escape;
     quote |= escape || text.size == 0;
-    if (!quote && is_plain_cell(text))
-        bytes_put(line->out, text.data, text.size);
+    if (!quote && (at = number_text_reserve(line->out, text.size)) != NULL &&
+        plain_text_copy(at, text, false))
+        line->out->size += text.size;
     else if (quote || (!line->verbatim && has_inner_formula(text)))
         quoted_text_csv(line->out, escape ? FORMULA_ESCAPE : '\0', text);
     else

@@ -6,6 +6,7 @@
 #include "storage/base/integers.h"
 #include "storage/codec/column_string.h"
 #include "storage/text/number_text.h"
+#include "storage/text/plain_text.h"
 #include "storage/text/quoted_text.h"
 
 /* The number of open brackets around the members of a result, and of a series. */
@@ -105,51 +106,6 @@ static inline char *put_value(struct influxql_response *response, char *at,
 
 /* ---- Strings ------------------------------------------------------------------------------- */
 
-#define EACH_BYTE(byte) (UINT64_C(0x0101010101010101) * (byte))
-
-/* Whether one of eight bytes may need an escape or quotes. Subtracting sets the high bit of a byte
- * that is too small, and a borrow can only add to the bytes that are found. */
-static inline bool needs_care(uint64_t word, bool json)
-{
-    uint64_t found = (word - EACH_BYTE(' ')) | ((word ^ EACH_BYTE('"')) - EACH_BYTE(1)) |
-                     ((word ^ EACH_BYTE(json ? '\\' : ',')) - EACH_BYTE(1));
-
-    found = json ? found | word | (word + EACH_BYTE(1)) : found & ~word;
-    return (found & EACH_BYTE(0x80)) != 0;
-}
-
-/* Copy a text, and return whether it is certain to need no escapes. Most are a few bytes long, so
- * this uses words that overlap instead of a loop over bytes. */
-static inline __attribute__((always_inline)) bool copy_plain(char *at, struct slice text, bool json)
-{
-    uint32_t low, high;
-    uint64_t word;
-    bool plain = json || text.size == 0 || text.data[0] != ' ';
-
-    if (text.size < 4) {
-        word = EACH_BYTE('a');
-        for (size_t i = 0; i < text.size; i++) {
-            at[i] = text.data[i];
-            word = word << 8 | (uint8_t)text.data[i];
-        }
-    } else if (text.size < 8) {
-        memcpy(&low, text.data, 4);
-        memcpy(&high, text.data + text.size - 4, 4);
-        memcpy(at, &low, 4);
-        memcpy(at + text.size - 4, &high, 4);
-        word = (uint64_t)high << 32 | low;
-    } else {
-        for (size_t i = 0; i + 8 < text.size; i += 8) {
-            memcpy(&word, text.data + i, 8);
-            memcpy(at + i, &word, 8);
-            plain &= !needs_care(word, json);
-        }
-        memcpy(&word, text.data + text.size - 8, 8);
-        memcpy(at + text.size - 8, &word, 8);
-    }
-    return plain && !needs_care(word, json);
-}
-
 static void csv_text(struct bytes *out, struct slice text)
 {
     if (text.size > 0 && (text.data[0] == ' ' || text.data[0] == '\t'))
@@ -163,7 +119,7 @@ static void csv_text(struct bytes *out, struct slice text)
 static inline __attribute__((always_inline)) char *put_string(struct bytes *out, char *at,
                                                               struct slice text, bool json)
 {
-    if (copy_plain(at + json, text, json)) {
+    if (plain_text_copy(at + json, text, json) && (json || text.size == 0 || text.data[0] != ' ')) {
         if (json)
             at[0] = at[text.size + 1] = '"';
         return at + text.size + (json ? 2 : 0);
@@ -222,7 +178,7 @@ static inline __attribute__((always_inline)) char *put_values(struct influxql_re
         const struct points *points = &values[terms[i]];
         uint8_t code = points->present[row];
         struct influxql_cell cell = {.type = code != 0 ? points_type(points->type, code) : 0,
-                                     .bits = points->bits[row]};
+                                     .bits = code != 0 ? points->bits[row] : 0};
         size_t size = cell.type == FIELD_STRING ? column_string_size(cell.bits) : 0;
 
         at = ensure_space(out, at, &end, RESERVE + size);
