@@ -51,6 +51,11 @@ static enum err print_items(const char *command, struct millrace_cursor *cursor,
             tell(command, "warning: ", item.text);
         else if ((err = cli_sheet_take(sheet, &item)) != ERR_OK)
             return err;
+        if (cursor_is_in_block(cursor) && cli_sheet_fits(sheet, &cursor->block)) {
+            if ((err = cli_sheet_take_block(sheet, &cursor->block, cursor->block_row)) != ERR_OK)
+                return err;
+            cursor->block_row = cursor->block.rows;
+        }
         if (cursor->at == cursor->items.size && (fflush(sheet->out) != 0 || ferror(sheet->out)))
             return err_set(ERR_IO, "standard output cannot be written");
     }

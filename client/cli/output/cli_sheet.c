@@ -283,6 +283,56 @@ static enum err take_cell(struct cli_sheet *sheet, const struct statement_item *
                                                                        : ERR_OK;
 }
 
+bool cli_sheet_fits(const struct cli_sheet *sheet, const struct statement_block *block)
+{
+    bool fits = sheet->settled && sheet->cells == 0 && !is_format(sheet, "plot") &&
+                block->count + sheet->tags == sheet->rows.count;
+
+    for (uint32_t i = 0; fits && i < block->count; i++) {
+        struct statement_item cell = {.kind = block->columns[i].kind};
+        uint32_t at = column_of(sheet, i);
+
+        fits = cell.kind == STATEMENT_NULL || !sheet->typed[at] ||
+               sheet->rows.columns[at].type == type_of(sheet, &cell);
+    }
+    return fits;
+}
+
+/* Set the cells of a column that have a value. The sheet's rows from `start` on are the block's. */
+static enum err set_column(struct cli_sheet *sheet, uint32_t at, uint32_t start,
+                           const struct statement_block_column *from, uint32_t first)
+{
+    uint32_t end = sheet->rows.rows;
+    enum err err = ERR_OK;
+
+    for (uint32_t row = start; row < end && from->kind != STATEMENT_NULL && err == ERR_OK; row++) {
+        struct statement_item cell;
+
+        if (!statement_block_has(from, first + row - start))
+            continue;
+        cell = statement_block_cell(from, first + row - start);
+        sheet->rows.rows = row + 1;
+        err = set_cell(sheet, at, type_of(sheet, &cell), &cell);
+    }
+    sheet->rows.rows = end;
+    return err;
+}
+
+enum err cli_sheet_take_block(struct cli_sheet *sheet, const struct statement_block *block,
+                              uint32_t first)
+{
+    uint32_t start = sheet->rows.rows;
+    enum err err = columns_rows(&sheet->rows, block->rows - first);
+
+    if (err == ERR_OK)
+        sheet->rows.rows = start;
+    for (uint32_t row = first; row < block->rows && err == ERR_OK; row++)
+        err = begin_row(sheet);
+    for (uint32_t i = 0; i < block->count && err == ERR_OK; i++)
+        err = set_column(sheet, column_of(sheet, i), start, &block->columns[i], first);
+    return err == ERR_OK && sheet->rows_size >= PRINT_SIZE ? print_rows(sheet, false) : err;
+}
+
 enum err cli_sheet_take(struct cli_sheet *sheet, const struct statement_item *item)
 {
     bool ends_series = item->kind == STATEMENT_SERIES || item->kind == STATEMENT_RESULT;

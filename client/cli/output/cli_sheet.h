@@ -14,7 +14,7 @@
 
 #include "client/cli/output/cli_plot.h"
 #include "client/cli/output/cli_print.h"
-#include "client/common/protocol/statement.h"
+#include "client/common/protocol/statement_block.h"
 #include "client/lib/result.h"
 
 /** To initialize a sheet, zero it and set its first five members. */
@@ -43,6 +43,11 @@ struct cli_sheet {
 /** Add any item other than a warning or an error. Errors: ERR_INVALID if it is out of place,
  * ERR_LIMIT, ERR_NO_MEMORY. */
 MUST_CHECK enum err cli_sheet_take(struct cli_sheet *sheet, const struct statement_item *item);
+/** Whether cli_sheet_take_block() can add rows of this block now. */
+bool cli_sheet_fits(const struct cli_sheet *sheet, const struct statement_block *block);
+/** Add its rows from `first` on, which costs less than their cells. Errors are as above. */
+MUST_CHECK enum err cli_sheet_take_block(struct cli_sheet *sheet,
+                                         const struct statement_block *block, uint32_t first);
 void cli_sheet_fini(struct cli_sheet *sheet);
 
 #endif
