@@ -2,6 +2,7 @@
 
 #include <stdatomic.h>
 #include <stdlib.h>
+#include <sys/mman.h>
 
 #include "storage/text/encoding.h"
 
@@ -19,6 +20,17 @@ static size_t values_size(unsigned kind, uint32_t rows)
     return (size_t)rows * (kind == STATEMENT_TAG ? sizeof(int32_t) : sizeof(uint64_t));
 }
 
+/* Mapping the pages of a large buffer at once is much faster than a fault for each. It is only a
+ * hint, which kernels before 5.14 reject. */
+static void populate(uint8_t *memory, size_t size)
+{
+    enum { PAGE_MAX = 64 * 1024 };
+    size_t skipped = -(uintptr_t)memory % PAGE_MAX;
+
+    if (size >= 2 * PAGE_MAX)
+        (void)madvise(memory + skipped, size - skipped, MADV_POPULATE_WRITE);
+}
+
 enum err arrow_column_begin(struct arrow_column *column, uint32_t rows)
 {
     arrow_column_fini(column);
@@ -27,6 +39,8 @@ enum err arrow_column_begin(struct arrow_column *column, uint32_t rows)
         column->values = calloc(values_size(column->kind, rows), 1);
     if (column->valid == NULL || (column->values == NULL && column->kind != FIELD_STRING))
         return no_memory();
+    if (column->values != NULL)
+        populate(column->values, values_size(column->kind, rows));
     return ERR_OK;
 }
 
@@ -54,15 +68,32 @@ static void set_bits(uint8_t *bits, uint32_t from, uint32_t to)
     memset(bits + from / 8, 0xff, (to - from) / 8);
 }
 
+/* Set a bit for each flag that is not 0. The sum carries that into the high bit of its byte, and
+ * the product gathers those bits. */
+static void set_present(uint8_t *bits, uint32_t row, uint32_t count, const uint8_t *flags)
+{
+    const uint64_t low = UINT64_C(0x7f7f7f7f7f7f7f7f);
+    uint32_t i = 0;
+
+    for (uint64_t eight; i + 8 <= count; i += 8) {
+        memcpy(&eight, flags + i, 8);
+        eight = ((((eight & low) + low) | eight) & ~low) * UINT64_C(0x0002040810204081) >> 56;
+        bits[(row + i) / 8] |= (uint8_t)(eight << row % 8);
+        bits[(row + i) / 8 + 1] |= (uint8_t)(eight << row % 8 >> 8);
+    }
+    for (; i < count; i++)
+        bits[(row + i) / 8] |= (uint8_t)((flags[i] != 0) << (row + i) % 8);
+}
+
 void arrow_column_set_many(struct arrow_column *column, uint32_t row, uint32_t count,
                            const uint8_t *present, const uint8_t *values)
 {
-    uint8_t *valid = column->valid, *bools = column->values;
+    uint8_t *bools = column->values;
 
     if (present == NULL)
-        set_bits(valid, row, row + count);
-    for (uint32_t i = 0; present != NULL && i < count; i++)
-        valid[(row + i) / 8] |= (uint8_t)((present[i] != 0) << (row + i) % 8);
+        set_bits(column->valid, row, row + count);
+    else
+        set_present(column->valid, row, count, present);
     if (column->kind != FIELD_BOOL)
         memcpy((uint64_t *)column->values + row, values, count * sizeof(uint64_t));
     for (uint32_t i = 0; column->kind == FIELD_BOOL && i < count; i++)
