@@ -108,7 +108,10 @@ def test_no_prefix_of_a_response_is_a_result_and_no_corruption_hangs(db, far, pr
 
     class Recorded(nodes.Response):
         def __init__(self, body):
-            self.node, self.read = "node", iter([body, b"", b""]).__next__
+            self.node, self.pieces = "node", [b"", b"", body]
+
+        def read(self, needed=0):
+            return self.pieces.pop()
 
     db.write_columns("t", range(5), {"v": range(5), "s": ["x", None] * 2 + [""]}, {"host": "a"})
     bodies = []

@@ -35,7 +35,7 @@ class _Reader:
         while missing > 0:
             if self._response is None or size > _ITEM_MAX:
                 raise ValueError("an item has a wrong size")
-            if not (piece := self._response.read()):
+            if not (piece := self._response.read(missing)):
                 raise self._response.broken("its end is missing")
             pieces.append(piece)
             missing -= len(piece)
@@ -92,24 +92,24 @@ def _block_strings(block: _Reader, rows: int) -> tuple[Sequence[int], list[bytes
     return indexes, entries
 
 
-def _block_column(block: _Reader, rows: int) -> Packed:
-    if (kind := block.byte()) == _NULL:
-        return Packed(set(), bytes(rows), None)
-    present = block.take(rows).translate(_FLAGS) if block.byte() else b"\1" * rows
+def _block_column(block: _Reader, kind: int, full: bytes) -> Packed:
+    """`full` has a 1 for each row."""
+    present = block.take(len(full)).translate(_FLAGS) if block.byte() else full
     kinds = {kind} if 1 in present else set()
     if kind == STRING:
-        return Packed(kinds, present, *_block_strings(block, rows))
+        return Packed(kinds, present, *_block_strings(block, len(full)))
     if kind not in _LETTERS:
         raise ValueError(f"a column has the kind {kind}")
-    return Packed(kinds, present, block.view(8 * rows))
+    return Packed(kinds, present, block.view(8 * len(full)))
 
 
 def _block(reader: _Reader, columns: int) -> Rows:
     rows, size = reader.numbers("Q")[0], reader.numbers("I")[0]
     if not 0 < rows <= ROWS_MAX:
         raise ValueError("a block has a wrong number of rows")
-    block = _Reader(reader.take(size))
-    found = Rows(rows, [_block_column(block, rows) for _ in range(columns)])
+    block, full, empty = _Reader(reader.take(size)), b"\1" * rows, Packed(set(), bytes(rows), None)
+    found = Rows(rows, [empty if (kind := block.byte()) == _NULL else _block_column(block, kind, full)
+                        for _ in range(columns)])
     if not block.is_done():
         raise ValueError("a block has too many columns")
     return found

@@ -22,6 +22,7 @@ _T = TypeVar("_T")
 _VERSION_HEADER, _VERSION_START = "X-Influxdb-Version", "1.8-millrace"
 _RELEASE_MIN = [0, 14]
 _PIECE_BYTES = 64 * 1024
+_RECORD_BYTES = 16 * 1024  # With TLS, one read gives no more.
 _ERROR_BYTES = 1024 * 1024
 _PAUSE_MIN_S, _PAUSE_MAX_S = 0.02, 1.0
 _TCP_S = 4.5  # A round trip of 3 s, after the kernel has repeated its SYN. A lookup does not count.
@@ -54,10 +55,10 @@ class Response:
     def broken(self, why: str) -> Failure:
         return Failure(f"{self.node}: the response is incomplete: {why}")
 
-    def read(self) -> bytes:
-        """The next piece of the body, which is empty only at its end."""
+    def read(self, needed: int = 0) -> bytes:
+        """The next piece of the body, which is empty only at its end. Waiting for `needed` bytes is faster."""
         try:
-            piece = self._raw.read1(4 * _PIECE_BYTES)
+            piece = self._raw.read(needed) if needed > _RECORD_BYTES else self._raw.read1(_RECORD_BYTES)
         except TimeoutError:
             raise Failure(f"{self.node}: the response is incomplete: the node is silent", is_timeout=True) from None
         except (OSError, http.client.HTTPException, ValueError):

@@ -48,6 +48,9 @@ class Cells(NamedTuple):
     kinds: set[int]
     values: list[Any]
 
+    def part(self, first: int, end: int) -> "Cells":
+        return Cells(self.kinds, self.values[first:end])
+
 
 class Packed(NamedTuple):
     """A column of a block. It has one kind, or none if all its cells are null."""
@@ -65,13 +68,18 @@ class Packed(NamedTuple):
                  self.data.cast(_LETTERS.get(min(self.kinds), "Q")))
         return [value if has else None for value, has in zip(found, self.present)]
 
+    def part(self, first: int, end: int) -> "Cells | Packed":
+        if self.entries:  # A dictionary must not get the entries of the other rows.
+            return Cells(self.kinds, self.values[first:end])
+        return Packed(self.kinds, self.present[first:end], self.kinds and self.data[8 * first:8 * end])
+
 
 class Rows(NamedTuple):
     length: int
     columns: Sequence[Cells | Packed]
 
-    def part(self, rows: slice) -> "Rows":
-        return Rows(len(range(self.length)[rows]), [Cells(cells.kinds, cells.values[rows]) for cells in self.columns])
+    def part(self, first: int, end: int) -> "Rows":
+        return Rows(end - first, [cells.part(first, end) for cells in self.columns])
 
 
 class End(NamedTuple):
@@ -308,8 +316,8 @@ class Reading:
 
     def _add_rows(self, rows: Rows) -> None:
         if rows.length > (room := self._rows_max - self._rows):
-            self._surveyed.appendleft(rows.part(slice(room, None)))
-            rows = rows.part(slice(room))
+            self._surveyed.appendleft(rows.part(room, rows.length))
+            rows = rows.part(0, room)
         for column, cells in zip(self._cells, rows.columns):
             self._text_size += column.add(self._rows, cells) if cells.kinds else 0
         for column, text in self._labels:
