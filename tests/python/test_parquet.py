@@ -110,6 +110,11 @@ def test_values_are_exact(db, lake):
         (1234567891, 1234567, "1970-01-01", True, None), (2**63 - 2, 9223372036854775, "2262-04-11", False, None)]
     assert lake.rows("X, x_field, x_tag, u, date_field")[1] == (-2**63, 1, "tag", 2**64 - 1, 2.0)
     assert str(lake.rows("v", "f")) == "[(inf,), (-inf,), (-0.0,)]"
+    before = str([lake.rows("epoch_us(time), b, s, X, x_field, x_tag, u"), lake.rows("v", "f")])
+    db.write_lines("t,site=a,x=tag date=3 -1\nt,site=a date=3 -9223372036854775806\nf w=1 1", precision="ns")
+    assert "written: 3," in lake.export()  # A merge keeps the other values of every type.
+    assert str([lake.rows("epoch_us(time), b, s, X, x_field, x_tag, u"), lake.rows("v", "f")]) == before
+    assert lake.rows("date_field")[:2] == [(3.0,), (3.0,)]
     assert "written: 0, removed: 0" in lake.export("--verify")
 
 

@@ -234,7 +234,7 @@ def test_random_history(world, monkeypatch):
 def test_series_with_the_same_tags_in_a_file_keep_their_rows():
     """Stored tags can be Latin-1, and then equal those of another series once they are decoded."""
     def rows(*values):
-        return pyarrow.record_batch([[0] * len(values), [0] * len(values), list(values)], schema=schema.arrow)
+        return schema.pack(pyarrow.record_batch([[0] * len(values)] * 2 + [list(values)], schema=schema.arrow))
 
     schema = Schema({Column(b"v", FIELD, INTEGER): "v"})
     for is_all in True, False:

@@ -44,3 +44,9 @@ def count_hours(batch: tuple[object, object], time_at: int, tag_at: int, first_f
 
     `batch` is what __arrow_c_array__() returns. The tag is of the type large_binary, and `tag_at` is 0 without one.
     """
+def pack(batch: tuple[object, object], first_field: int, /) -> tuple[bytes, bytes]:
+    """Return the offsets and the data of the packed rows, which native_cells.c describes."""
+def overlay(batch: tuple[object, object], /) -> tuple[bytes, bytes]:
+    """As pack(), for the packed rows of the first column over those of the second. The result has no markers."""
+def unpack(batch: tuple[object, object], types: bytes, /) -> list[tuple[bytes, int, int, bytes, bytes, bytes] | None]:
+    """Return a column as in a part for each of these types of fields, or None if it has no value."""

@@ -42,6 +42,19 @@ def _halve(spans: list[Span]) -> tuple[list[Span], list[Span]]:
     return [Span(first, (first + last) // 2)], [Span((first + last) // 2 + 1, last)]
 
 
+def _unpack(schema: Schema, packed: Iterable[Any]) -> Iterator[Any]:
+    """Small batches are joined first, because each one costs every column of the table."""
+    batches: list[Any] = []
+    size = 0
+    for batch in filter(len, packed):
+        batches.append(batch)
+        if (size := size + batch.nbytes) > _MERGE_BYTES:
+            yield from schema.unpack(concatenate(batches))
+            batches, size = [], 0
+    if batches:
+        yield from schema.unpack(concatenate(batches))
+
+
 def choose_for_compaction(files: Iterable[File]) -> list[File]:
     """A file that is larger than all smaller ones together stays, so that late rows do not upload a day again."""
     chosen = sorted(files, key=lambda file: file.size)
@@ -209,14 +222,14 @@ class Archive:
             files = self._list(partition)
 
     def _read_slices(self, partition: Partition, spans: list[Span]) -> Iterator[tuple[list[Span], Any]]:
-        """Yield the site's rows in batches of limited size, with their times. No two batches share a time."""
+        """Yield the site's rows in packed batches of limited size, with their times. No two share a time."""
         batches: list[Any] = []
-        size = 0
+        schema, size = self._schema(partition.table), 0
 
         def collect(batch: Any) -> None:
             nonlocal size
-            batches.append(batch)
-            size += batch.nbytes
+            batches.append(schema.pack(batch))
+            size += batches[-1].nbytes
             if size > _MERGE_BYTES and spans[0].first < spans[-1].last:
                 raise _TooLarge
 
@@ -235,14 +248,15 @@ class Archive:
     def _merge_into(self, partition: Partition, spans: list[Span], near: dict[str, Span]) -> None:
         """Rows before and after the times of these files are new, and need no comparison."""
         def fill(sink: _Sink) -> None:
-            for batch in merge.new_rows():
+            for batch in _unpack(schema, merge.new_rows()):
                 sink(batch)
             self._read_site(partition, outside, sink)
 
         table, covered = partition.table, [functools.reduce(Span.cover, near.values())] if near else []
         outside = [part for span in spans for part in span.without(covered)]
         inside = [part for span in spans for part in span.without(outside)]
-        merge = Merge(self._schema(table), list(near), lambda path: self._read_file(table, path))
+        schema = self._schema(table)
+        merge = Merge(schema, list(near), lambda path: map(schema.pack, self._read_file(table, path)))
         with contextlib.closing(merge):
             for times, site in self._read_slices(partition, inside):
                 merge.add(site, is_all=times == inside)
@@ -250,7 +264,7 @@ class Archive:
                 self._check_history()
             # Joining these files would make each pass upload the day again, if a rollup overwrites its latest rows.
             for path in merge.changed:
-                self._write(partition, merge.patched(path), [path])
+                self._write(partition, _unpack(schema, merge.patched(path)), [path])
             if merge.has_new_rows or outside:
                 self._publish(partition, *self._stage(partition, fill))
 

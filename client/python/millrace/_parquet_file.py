@@ -21,6 +21,8 @@ from ._parquet_layout import (BOOLEAN, FLOAT, INTEGER, STRING, TAG, TIME, UNSIGN
 RawColumn = tuple[bytes, int, int, bytes, bytes, bytes]
 Counts = collections.Counter[int]  # Values by the hour of the day.
 
+PACKED = ""  # No tag has this name.
+
 _FOOTER_KEY = b"millrace"
 _ROW_GROUP_BYTES = 32 << 20
 _ARRAY_BYTES = 128  # About what pyarrow needs for a column of a batch, besides its buffers.
@@ -43,7 +45,7 @@ def _floor_divide(values: Any, divisor: int) -> Any:
     return pc.subtract(quotients, pc.less(values, pc.multiply(quotients, divisor)).cast(pa.int64()))
 
 
-def without_markers(array: Any) -> Any:
+def _without_markers(array: Any) -> Any:
     if array.type != pa.float64() or array.null_count == len(array):
         return array
     return pc.if_else(pc.equal(array.view(pa.int64()), _MARKER_BITS), None, array)
@@ -52,6 +54,31 @@ def without_markers(array: Any) -> Any:
 def concatenate(batches: list[Any]) -> Any:
     """Return one batch. There must be at least one row."""
     return pa.Table.from_batches([batch for batch in batches if len(batch)]).combine_chunks().to_batches()[0]
+
+
+def _stored(type_: int, flags: bytes, values: bytes, text: bytes) -> Any:
+    """Return a column of a part with its type in the site."""
+    valid = pa.Array.from_buffers(pa.uint8(), len(flags), [None, pa.py_buffer(flags)]).cast(pa.bool_()).buffers()[1]
+    buffers = [valid, pa.py_buffer(values), pa.py_buffer(text)]
+    return pa.Array.from_buffers(_STORED_TYPES[type_], len(flags), buffers[:3 if type_ == STRING else 2])
+
+
+def _array(type_: int, flags: bytes, values: bytes, text: bytes) -> Any:
+    """Return a column of a part with its type in a file. It still has its staleness markers."""
+    stored = _stored(type_, flags, values, text)
+    try:
+        return stored if type_ in (FLOAT, INTEGER) else stored.cast(_TYPES[type_])
+    except pa.ArrowInvalid:  # Some text is not UTF-8.
+        return pa.array([None if raw is None else to_text(raw) for raw in stored.to_pylist()], pa.string())
+
+
+def _packed(rows: int, buffers: tuple[bytes, bytes]) -> Any:
+    return pa.Array.from_buffers(pa.large_binary(), rows, [None, *map(pa.py_buffer, buffers)])
+
+
+def overlay(newer: Any, older: Any) -> Any:
+    """Of two columns of packed fields, return each value of the first and the others of the second, but no marker."""
+    return _packed(len(newer), _native.overlay(pa.record_batch([newer, older], names=["", ""]).__arrow_c_array__()))
 
 
 class Hour(NamedTuple):
@@ -84,17 +111,7 @@ class Part:
         return True
 
     def _stored(self, column: Column) -> Any:
-        flags, *buffers = map(pa.py_buffer, self.columns[column][:3 if column.type == STRING else 2])
-        buffers.insert(0, pa.Array.from_buffers(pa.uint8(), self.rows, [None, flags]).cast(pa.bool_()).buffers()[1])
-        return pa.Array.from_buffers(_STORED_TYPES[column.type], self.rows, buffers)
-
-    def array(self, column: Column) -> Any:
-        """Return a column with its type in a file. It still has its staleness markers."""
-        stored = self._stored(column)
-        try:
-            return stored if column.type in (FLOAT, INTEGER) else stored.cast(_TYPES[column.type])
-        except pa.ArrowInvalid:  # Some text is not UTF-8.
-            return pa.array([None if raw is None else to_text(raw) for raw in stored.to_pylist()], pa.string())
+        return _stored(column.type, *self.columns[column])
 
     def has_tag(self, tag: bytes, value: bytes) -> Any:
         """Return a mask of the rows with this value, which is not empty."""
@@ -121,11 +138,13 @@ class Schema:
         self.tags = [names[column] for column in self._columns if column.kind == TAG]
         self.fields = [names[column] for column in self._columns if column.kind != TAG]
         self.is_wide = len(self.fields) > _WIDE_FIELDS
+        self.batch_rows = max(1, (_WIDE_BATCH_CELLS if self.is_wide else _BATCH_CELLS) // len(self.arrow))
 
-    def _batch(self, times: list[Any], arrays: list[Any]) -> Any:
+    def _batch(self, times_ns: Any, arrays: list[Any]) -> Any:
         """None stands for a column of nulls. Those of one type share their memory."""
+        times = [_floor_divide(times_ns, 1000).cast(_TIMES[0].type), times_ns]
         missing = {column.type for column, array in zip(self._columns, arrays) if array is None}
-        nulls = {type_: pa.nulls(len(times[0]), _TYPES[type_]) for type_ in missing}
+        nulls = {type_: pa.nulls(len(times_ns), _TYPES[type_]) for type_ in missing}
         return pa.record_batch(times + [nulls[column.type] if array is None else array
                                         for column, array in zip(self._columns, arrays)], schema=self.arrow)
 
@@ -134,13 +153,28 @@ class Schema:
 
     def convert(self, part: Part) -> Any:
         """Return a batch of a part's rows. The schema must have all of its columns."""
-        return self._batch([_floor_divide(part.times, 1000).cast(_TIMES[0].type), part.times],
-                           [part.array(column) if column in part.columns else None for column in self._columns])
+        return self._batch(part.times, [_array(column.type, *part.columns[column]) if column in part.columns else None
+                                        for column in self._columns])
 
     def widen(self, batch: Any) -> Any:
         """Add the columns that a batch of an older file lacks, and let the empty ones share their memory."""
         arrays = {name: own for name, own in zip(batch.schema.names, batch.columns) if own.null_count < len(batch)}
-        return self._batch([arrays[field.name] for field in _TIMES], list(map(arrays.get, self.tags + self.fields)))
+        return self._batch(arrays["time_ns"], list(map(arrays.get, self.tags + self.fields)))
+
+    def pack(self, batch: Any) -> Any:
+        """Return `time_ns`, the tags, and then all fields in the column PACKED, which takes no space for nulls."""
+        first_field = len(_TIMES) + len(self.tags)
+        fields = _packed(len(batch), _native.pack(batch.__arrow_c_array__(), first_field))
+        return batch.select([*range(1, first_field)]).append_column(PACKED, fields)
+
+    def unpack(self, packed: Any) -> Iterator[Any]:
+        """Reverse pack(), in batches of limited size. Markers become nulls, and sparse columns share their memory."""
+        types = bytes(column.type for column in self._columns if column.kind != TAG)
+        for start in range(0, len(packed), self.batch_rows):
+            batch = packed.slice(start, self.batch_rows)
+            times_ns, *tags, _ = batch.columns
+            fields = _native.unpack(batch.__arrow_c_array__(), types)
+            yield self._batch(times_ns, tags + [raw and _array(*raw[2:]) for raw in fields])
 
 
 class Reader:
@@ -170,11 +204,10 @@ class Reader:
         if unknown := set(self._file.schema_arrow) - set(schema.arrow):
             raise ExportError(f'{self._name} has the column "{unknown.pop().name}", which _millrace/state.json lacks: '
                               "restore the latest version of that file, or use a new target")
-        size = max(1, (_WIDE_BATCH_CELLS if schema.is_wide else _BATCH_CELLS) // len(schema.arrow))
         for group in range(self._file.num_row_groups):
             missing = self._file.metadata.row_group(group).num_rows
             with self._checked():
-                for batch in self._file.iter_batches(size, [group], use_threads=False):
+                for batch in self._file.iter_batches(schema.batch_rows, [group], use_threads=False):
                     missing -= len(batch)
                     yield schema.widen(batch)
                 if missing:
@@ -200,7 +233,7 @@ class Writer:
             return
         groups, has_markers = self._schema.count_hours(batch)
         if has_markers:
-            batch = pa.record_batch(list(map(without_markers, batch.columns)), schema=batch.schema)
+            batch = pa.record_batch(list(map(_without_markers, batch.columns)), schema=batch.schema)
         for (_, hour), (values, *ends) in groups.items():
             self.span = Span(*ends).cover(self.span or Span(*ends))
             self.counts[hour % 24] += values

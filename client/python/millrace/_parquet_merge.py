@@ -3,6 +3,8 @@
 A row is identified by its time and its tags. Each value of the site replaces that of the files, also if it is a
 staleness marker. A value that only the files have stays, because the site may have been pruned.
 
+All batches here are packed (Schema.pack()), so a sparse table costs only its values.
+
 Memory is a small multiple of the site's rows, plus eight bytes for each row that changes.
 """
 import collections
@@ -12,7 +14,7 @@ from typing import Any, NamedTuple
 import pyarrow as pa
 import pyarrow.compute as pc
 
-from ._parquet_file import Schema, concatenate, without_markers
+from ._parquet_file import PACKED, Schema, concatenate, overlay
 from ._parquet_layout import Span
 from ._parquet_spool import Spool
 
@@ -50,15 +52,6 @@ def _make_unique(keys: Any) -> Any:
     return pa.array(unique, pa.binary())
 
 
-def _is_same(left: Any, right: Any) -> Any:
-    """Floats are compared by their bits, except that Parquet does not keep those of a NaN."""
-    if left.type == pa.float64():
-        same = pc.or_(pc.equal(left.view(pa.int64()), right.view(pa.int64())), pc.and_(left.is_nan(), right.is_nan()))
-    else:
-        same = pc.equal(left, right)
-    return pc.coalesce(same, pc.and_(left.is_null(), right.is_null()))
-
-
 def _compare(schema: Schema, site: Any, files: dict[str, Iterable[tuple[Any, Any]]]) -> tuple[Any, dict[str, _Patch]]:
     """Return the rows of the batch `site` that no file has, and a patch for each file that has other values."""
     keys, times = _keys(schema, site), pc.unique(site["time_ns"])
@@ -80,14 +73,9 @@ def _compare(schema: Schema, site: Any, files: dict[str, Iterable[tuple[Any, Any
     new, site, matches = site.filter(matches.is_null()), site.filter(matches.is_valid()), matches.drop_null()
     old, origin = old.take(matches), concatenate(origins).take(matches)
 
-    columns, is_same = dict(zip(site.schema.names, site.columns)), pa.repeat(True, len(site))
-    for name in schema.fields:
-        if columns[name].null_count == len(site) == old[name].null_count:
-            continue
-        columns[name] = without_markers(pc.coalesce(site[name], old[name]))
-        is_same = pc.and_(is_same, _is_same(columns[name], old[name]))
-    differs = pc.invert(is_same)
-    rows, origin = pa.record_batch(list(columns.values()), schema=schema.arrow).filter(differs), origin.filter(differs)
+    fields = overlay(site[PACKED], old[PACKED])
+    differs = pc.not_equal(fields, old[PACKED])
+    rows, origin = site.set_column(site.num_columns - 1, PACKED, fields).filter(differs), origin.filter(differs)
     masks = {path: pc.equal(origin["file"], number) for number, path in enumerate(files)}
     return new, {path: _Patch(origin["position"].filter(mask), rows.filter(mask))
                  for path, mask in masks.items() if mask.true_count}
@@ -106,15 +94,14 @@ class Merge:
 
     def _read_copy(self, path: str, span: Span) -> Iterator[tuple[Any, Any]]:
         for batch in self._spool.read(("copy", path), span):
-            *columns, positions = batch.columns
-            yield positions, pa.record_batch(columns, schema=self._schema.arrow)
+            yield batch.column(0), batch.remove_column(0)
 
     def add(self, site: Any, is_all: bool) -> None:
         """Compare a batch, which has all rows of its times. `is_all` says that there is no other."""
         if not is_all and not self._has_copies:
             for path in self._paths:
                 for positions, batch in _with_positions(self._read(path)):
-                    self._spool.add_by_time(("copy", path), batch.append_column("", positions))
+                    self._spool.add_by_time(("copy", path), batch.add_column(0, "", positions))
             self._has_copies = True
         span = Span(*pc.min_max(site["time_ns"]).as_py().values())
         new, patches = _compare(self._schema, site, {

@@ -37,6 +37,19 @@ PyObject *native_raise(enum millrace_code code, const char *text, uint64_t rows)
     return NULL;
 }
 
+int native_batch(PyObject *capsules, void *ret_batch)
+{
+    struct native_batch batch;
+    PyObject *schema, *array;
+
+    if (!PyArg_ParseTuple(capsules, "OO", &schema, &array) ||
+        (batch.schema = PyCapsule_GetPointer(schema, "arrow_schema")) == NULL ||
+        (batch.array = PyCapsule_GetPointer(array, "arrow_array")) == NULL)
+        return 0;
+    *(struct native_batch *)ret_batch = batch;
+    return 1;
+}
+
 int native_text(PyObject *object, void *ret_text)
 {
     if (PyArg_Parse(object, "s", ret_text))
@@ -327,6 +340,9 @@ static PyMethodDef methods[] = {
     {"positions", native_parts_positions, METH_O, NULL},
     {"drop_position", native_parts_drop_position, METH_VARARGS, NULL},
     {"count_hours", native_hours_count, METH_VARARGS, NULL},
+    {"pack", native_cells_pack, METH_VARARGS, NULL},
+    {"overlay", native_cells_overlay, METH_VARARGS, NULL},
+    {"unpack", native_cells_unpack, METH_VARARGS, NULL},
     {NULL, NULL, 0, NULL},
 };
 

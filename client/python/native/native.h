@@ -6,6 +6,7 @@
  *    native_result.c   queries, their batches, and streams for other libraries
  *    native_parts.c    change feeds and scans, for changes() and the export to Parquet
  *    native_hours.c    the counts of values that the export keeps
+ *    native_cells.c    the packed rows that it merges
  *
  * The module uses only the stable ABI of Python 3.11 and links libmillrace statically. Its
  * objects are capsules, which the classes of the package wrap; _native.pyi has the signatures.
@@ -52,6 +53,48 @@ PyObject *native_raise(enum millrace_code code, const char *text, uint64_t rows)
 /** A converter for the format "O&". It is like "s", but raises InvalidError for a NUL. */
 int native_text(PyObject *object, void *ret_text);
 
+/** A record batch, borrowed from the two capsules of Arrow's PyCapsule interface. */
+struct native_batch {
+    const struct ArrowSchema *schema;
+    const struct ArrowArray *array;
+};
+
+/** A converter for the format "O&", from those capsules to a struct native_batch. */
+int native_batch(PyObject *capsules, void *ret_batch);
+
+/** The first index from `at` on that has a value, or one at or beyond the end of the array. Indexes
+ * include the array's offset. Nulls are passed eight at a time. */
+static inline int64_t native_next_value(const struct ArrowArray *array, int64_t at)
+{
+    const uint8_t *valid = array->null_count != 0 ? array->buffers[0] : NULL;
+    int64_t end = array->offset + array->length;
+
+    if (array->null_count == array->length)
+        return end;
+    for (; valid != NULL && at < end; at = (at | 7) + 1) {
+        if (valid[at / 8] >> at % 8 != 0)
+            return at + __builtin_ctz(valid[at / 8] >> at % 8);
+    }
+    return at;
+}
+
+enum { NATIVE_SHARED_MAX = 64 };
+
+/** Arrow takes 8 bytes for a null too, but does not read them. So the sparse columns of a part
+ * share buffers, each with others that have no value in any of its rows. */
+struct native_shared {
+    PyObject *buffers[NATIVE_SHARED_MAX]; /* Owned, or NULL. */
+    uint64_t *used; /* Owned: for each row, a bit for each buffer that has a value there. */
+};
+
+struct column;
+
+/** Copy a column as native_parts.c describes. NULL: an exception is set. */
+PyObject *native_parts_column(const struct column *column, size_t rows,
+                              struct native_shared *shared);
+/** Release the buffers, which the copies keep. */
+void native_parts_unshare(struct native_shared *shared);
+
 PyObject *native_write_stream(PyObject *module, PyObject *args);
 PyObject *native_write_columns(PyObject *module, PyObject *args);
 
@@ -76,5 +119,9 @@ PyObject *native_parts_positions(PyObject *module, PyObject *capsule);
 PyObject *native_parts_drop_position(PyObject *module, PyObject *args);
 
 PyObject *native_hours_count(PyObject *module, PyObject *args);
+
+PyObject *native_cells_pack(PyObject *module, PyObject *args);
+PyObject *native_cells_overlay(PyObject *module, PyObject *args);
+PyObject *native_cells_unpack(PyObject *module, PyObject *args);
 
 #endif

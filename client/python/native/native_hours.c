@@ -10,7 +10,7 @@
 
 #include <string.h>
 
-#include "client/lib/arrow/arrow_input.h"
+#include "storage/base/types.h"
 #include "storage/query/marker.h"
 
 #define HOUR_NS INT64_C(3600000000000)
@@ -25,17 +25,13 @@ struct group {
 /* Add the values of a column to the counts of their rows. Returns whether it has a marker. */
 static bool count_column(const struct ArrowArray *array, bool is_float, uint32_t *counts)
 {
-    const uint8_t *valid = array->null_count != 0 ? array->buffers[0] : NULL;
     const uint64_t *floats = is_float ? array->buffers[1] : NULL;
     int64_t first = array->offset, end = first + array->length;
     bool has_markers = false;
 
-    for (int64_t at = first; at < end && array->null_count != array->length; at++) {
-        if (valid != NULL && valid[at / 8] >> at % 8 == 0)
-            at |= 7;
-        else if (!arrow_input_is_valid(array, at))
-            continue;
-        else if (floats != NULL && floats[at] == MARKER_BITS)
+    for (int64_t at = native_next_value(array, first); at < end;
+         at = native_next_value(array, at + 1)) {
+        if (floats != NULL && floats[at] == MARKER_BITS)
             has_markers = true;
         else
             counts[at - first]++;
@@ -100,26 +96,23 @@ static PyObject *group_rows(const struct ArrowArray *times, const struct ArrowAr
 
 PyObject *native_hours_count(PyObject *module, PyObject *args)
 {
-    PyObject *schema_capsule, *batch_capsule, *groups;
     Py_ssize_t time_at, tag_at, first_field;
-    const struct ArrowSchema *schema;
-    const struct ArrowArray *batch;
+    struct ArrowArray *const *columns;
+    struct native_batch batch;
     bool has_markers = false;
+    PyObject *groups;
     uint32_t *counts;
 
     (void)module;
-    if (!PyArg_ParseTuple(args, "(OO)nnn", &schema_capsule, &batch_capsule, &time_at, &tag_at,
-                          &first_field) ||
-        (schema = PyCapsule_GetPointer(schema_capsule, "arrow_schema")) == NULL ||
-        (batch = PyCapsule_GetPointer(batch_capsule, "arrow_array")) == NULL)
+    if (!PyArg_ParseTuple(args, "O&nnn", native_batch, &batch, &time_at, &tag_at, &first_field))
         return NULL;
-    if ((counts = calloc((size_t)batch->length + 1, sizeof *counts)) == NULL)
+    if ((counts = calloc((size_t)batch.array->length + 1, sizeof *counts)) == NULL)
         return PyErr_NoMemory();
-    for (int64_t at = first_field; at < batch->n_children; at++)
+    columns = batch.array->children;
+    for (int64_t at = first_field; at < batch.array->n_children; at++)
         has_markers |=
-            count_column(batch->children[at], schema->children[at]->format[0] == 'g', counts);
-    groups =
-        group_rows(batch->children[time_at], tag_at > 0 ? batch->children[tag_at] : NULL, counts);
+            count_column(columns[at], batch.schema->children[at]->format[0] == 'g', counts);
+    groups = group_rows(columns[time_at], tag_at > 0 ? columns[tag_at] : NULL, counts);
     free(counts);
     return Py_BuildValue("NN", groups, PyBool_FromLong(has_markers));
 }

@@ -18,7 +18,7 @@
 #define FEED "millrace.feed"
 
 /* A column is sparse if it has at most one value in SPARSE_ROWS rows. */
-enum { SPARSE_ROWS = 8, SHARED_MAX = 64 };
+enum { SPARSE_ROWS = 8 };
 
 /* ---- Parts --------------------------------------------------------------------------------- */
 
@@ -52,13 +52,6 @@ static PyObject *copy_strings(const struct column *column, size_t rows, PyObject
     return offsets;
 }
 
-/* Arrow takes 8 bytes for a null too, but does not read them. So the sparse columns of a part share
- * buffers, each with others that have no value in any of its rows. */
-struct shared_buffers {
-    PyObject *buffers[SHARED_MAX]; /* Owned, or NULL. */
-    uint64_t *used; /* Owned: for each row, a bit for each buffer that has a value there. */
-};
-
 static size_t next_value(const struct column *column, size_t row, size_t rows)
 {
     const uint8_t *found = memchr(column->present + row, 1, rows - row);
@@ -67,7 +60,7 @@ static size_t next_value(const struct column *column, size_t row, size_t rows)
 }
 
 static PyObject *copy_numbers(const struct column *column, size_t rows,
-                              struct shared_buffers *shared)
+                              struct native_shared *shared)
 {
     size_t size = rows * sizeof *column->values, count = 0, at;
     uint64_t used = 0;
@@ -93,8 +86,8 @@ static PyObject *copy_numbers(const struct column *column, size_t rows,
     return Py_NewRef(shared->buffers[at]);
 }
 
-static PyObject *copy_column(const struct column *column, size_t rows,
-                             struct shared_buffers *shared)
+PyObject *native_parts_column(const struct column *column, size_t rows,
+                              struct native_shared *shared)
 {
     PyObject *values, *text;
 
@@ -106,6 +99,13 @@ static PyObject *copy_column(const struct column *column, size_t rows,
     }
     return Py_BuildValue("yiiy#NN", column->name, (int)column->kind, (int)column->type,
                          (const char *)column->present, (Py_ssize_t)rows, values, text);
+}
+
+void native_parts_unshare(struct native_shared *shared)
+{
+    for (size_t i = 0; i < NATIVE_SHARED_MAX; i++)
+        Py_XDECREF(shared->buffers[i]);
+    free(shared->used);
 }
 
 /* Append `item`, whose reference is taken. If that fails or `item` is NULL, clear the list. */
@@ -120,7 +120,7 @@ static void append(PyObject **list, PyObject *item)
 static PyObject *copy_columns(const struct millrace_result *part, bool has_fields)
 {
     size_t rows = millrace_result_rows(part);
-    struct shared_buffers shared = {.used = calloc(rows + 1, sizeof *shared.used)};
+    struct native_shared shared = {.used = calloc(rows + 1, sizeof *shared.used)};
     PyObject *columns = shared.used != NULL ? PyList_New(0) : PyErr_NoMemory();
 
     for (size_t i = 0; columns != NULL && rows > 0 && i < millrace_result_columns(part); i++) {
@@ -128,11 +128,9 @@ static PyObject *copy_columns(const struct millrace_result *part, bool has_field
         bool has_data = has_fields || column->kind != COLUMN_FIELD;
 
         if (next_value(column, 0, rows) < rows)
-            append(&columns, copy_column(column, has_data ? rows : 0, &shared));
+            append(&columns, native_parts_column(column, has_data ? rows : 0, &shared));
     }
-    for (size_t i = 0; i < SHARED_MAX; i++)
-        Py_XDECREF(shared.buffers[i]);
-    free(shared.used);
+    native_parts_unshare(&shared);
     return columns;
 }
 
