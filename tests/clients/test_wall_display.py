@@ -149,8 +149,9 @@ def test_a_display_follows_a_site_that_uses_the_version_of_its_dashboard_again(m
     browser.see(".panel:not(.stale, .loading) .tile data", "102")
 
 
-# What a passer-by sees: the release that the page was loaded from, and for each panel its state and its text.
-WALL = """[document.getElementById('latest') ? 'new' : 'old', [...document.querySelectorAll('.panel')].map(panel => [
+# What a passer-by sees: whether the page has been reloaded, and for each panel its state, its text and its error.
+WALL = """[performance.getEntriesByType('navigation')[0].type == 'reload',
+  [...document.querySelectorAll('.panel')].map(panel => [
     ['stale', 'failed', 'loading'].find(name => panel.classList.contains(name)) ?? 'current',
     panel.querySelector('.tile data, .states')?.textContent, panel.querySelector('.error').textContent])]"""
 
@@ -170,37 +171,39 @@ def test_a_display_follows_a_rolling_upgrade(make_cluster, browser, turn):
         chart("Power", "press", "kw")]})
     browser.open(own, "/#dashboard=hall&wall=1")
 
-    def shows_new_value(page: str, may_refuse: bool = False) -> None:
+    def shows_new_value(may_refuse: bool = False) -> None:
         written.append(written[-1] + 1)
         next(node for node in site.nodes if node.is_up()).write(
             "/write?db=mill", f"press,machine=press-1 kw={written[-1]} {time.time_ns()}")
 
         def is_shown() -> bool:
-            release, panels = browser.value(WALL)
+            is_reloaded, panels = browser.value(WALL)
             if len(panels) < 3 or any(state == "loading" for state, *_ in panels):
                 return False
             (state, figure, _), (bands, states, _), _ = panels
             assert state != "current" or int(figure) in written[-2:], panels
             assert bands != "current" or "FAULT" in states and "RUN" in states, panels
-            return release == page and (state, figure) == ("current", str(written[-1])) and all(
+            return is_reloaded == (own.bin == BIN) and (state, figure) == ("current", str(written[-1])) and all(
                 state == "current" or may_refuse and error for state, _, error in panels)
 
         wait_until(is_shown, lambda: browser.value(WALL))
 
-    shows_new_value("old")
+    shows_new_value()
     for node in site.nodes:
         assert node.stop() == 0
         if node is own:
             browser.see("#stale", "This dashboard is stale")
         else:
-            shows_new_value("new" if own.bin == BIN else "old", may_refuse=True)
+            shows_new_value(may_refuse=True)
         node.bin = BIN
         node.start()
         site.wait_ready()
-        shows_new_value("new" if own.bin == BIN else "old", may_refuse=True)
+        shows_new_value(may_refuse=True)
         browser.screenshot(f"upgrade-{turn}-{node.number}")
     site.finalize()
-    shows_new_value("new")
+    shows_new_value()
+    assert browser.value("fetch('/', {cache: 'no-store', headers: {Accept: 'text/html'}}).then(page => page.text())"
+                         ".then(text => text.includes(document.scripts[0].text))"), "the display runs the old page"
 
 
 # Refreshes once. Returns how many panels do not look current, and the numbers in the others.

@@ -5,7 +5,7 @@
 const CELLS_SHOWN = 200000, SCHEMA_AGE_MAX_MS = 5000;
 
 let running, refreshTimer;
-// The last check for new names: {controller, at}.
+// The last check for new names, as {controller, endedAt}. It has no `endedAt` while it runs.
 let schemaWatch;
 // Brings the ages of the latest values up to date, if any are shown.
 let showLatestAges;
@@ -270,10 +270,11 @@ function openAddress() {
 
 // Databases, policies and tables appear as rows arrive. A failure is left to the header, which reports the link.
 async function watchSchema() {
-  const controller = new AbortController(), before = tables;
-  schemaWatch?.controller.abort();
-  schemaWatch = {controller, at: moment()};
-  await loadSchema({db: $('db').value || undefined, policy: $('policy').value}, controller.signal).catch(() => {});
+  if (schemaWatch && !(schemaWatch.endedAt && since(schemaWatch.endedAt) > SCHEMA_AGE_MAX_MS)) return;
+  const controller = new AbortController(), own = schemaWatch = {controller}, before = tables;
+  await within(NAMES_CACHE_MS, controller.signal,
+    signal => loadSchema({db: $('db').value || undefined, policy: $('policy').value}, signal)).catch(() => {});
+  own.endedAt = moment();
   if (!controller.signal.aborted && !isSame(tables, before)) showTables(choose, {keepsBranches: true});
 }
 
@@ -295,8 +296,7 @@ const exploreView = {
     const isInUse = $('q').value || $('took').textContent || document.activeElement.matches('select, input');
     const isWatched = tables.length || $('q').value;
     if (!tables.length && !isInUse) openAddress();
-    else if (isWatched && $('took').textContent != 'Running…' && since(schemaWatch?.at) > SCHEMA_AGE_MAX_MS)
-      watchSchema();
+    else if (isWatched && $('took').textContent != 'Running…') watchSchema();
   },
 };
 
