@@ -79,6 +79,7 @@ run log $bin/bench.log --dir "$results/log.tmp"
 run lines $bin/bench.line_protocol
 run years tests/bench/run bench_years $bin
 run panels tests/bench/run bench_panels $bin
+run charts tests/bench/run bench_charts $bin
 run memory tests/bench/run bench_memory $bin --seconds 10
 run steady tests/bench/run peers.steady $bin
 exit $failed

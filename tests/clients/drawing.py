@@ -1,4 +1,5 @@
 """Writing rows by their age, charting them, and pointing at the chart."""
+import itertools
 import time
 from urllib.parse import urlencode
 
@@ -32,3 +33,35 @@ def hover(browser: Browser, share: float, selector: str = ".u-over", text: str =
         "type": "mouseMoved", "x": box["left"] + share * box["width"], "y": box["top"] + down * box["height"]})
     browser.value("new Promise(done => requestAnimationFrame(() => requestAnimationFrame(done)))")
     return browser.texts(".tooltip > *")[1:]
+
+
+def state_colors(browser: Browser) -> dict[str, str]:
+    return dict(browser.value("[...document.querySelectorAll('.states span')]"
+                              ".map(e => [e.textContent, e.firstChild.style.background])"))
+
+
+def painted(browser: Browser, lane: str | int, *shares: float) -> list[str | None]:
+    """The states whose colors the canvas has at the top of a lane's bands. A lane has a name or a position."""
+    element = browser.find(".lanes div", lane) if isinstance(lane, str) else browser.find(
+        f".lanes div:nth-child({lane})")
+    browser.value("new Promise(done => requestAnimationFrame(() => requestAnimationFrame(done)))")
+    names = {color: name for name, color in state_colors(browser).items()}
+    return [names.get(color) for color in browser.value("""arguments[1].map(share => {
+        const canvas = arguments[0].closest('.uplot').querySelector('canvas'), all = canvas.getBoundingClientRect();
+        const lane = arguments[0].getBoundingClientRect();
+        const {data} = canvas.getContext('2d').getImageData(lane.left + share * lane.width - all.left,
+            lane.top + (arguments[0].closest('.slim') ? 2 : 19) - all.top, 1, 1);
+        return `rgb(${data.slice(0, 3).join(', ')})`;
+    })""", element, shares)]
+
+
+def painted_runs(browser: Browser, lane: int) -> list[str | None]:
+    """The states along the top of a lane, from left to right, with one entry for each stretch of pixels."""
+    width = int(browser.find(".lanes div").size["width"])
+    states = painted(browser, lane, *((x + 0.5) / width for x in range(1, width - 1)))
+    return [state for state, _ in itertools.groupby(states)]
+
+
+def line_colors(browser: Browser) -> dict[str, str]:
+    return dict(browser.value("[...document.querySelectorAll('.u-legend th')].slice(1)"
+                              ".map(e => [e.textContent, e.firstChild.style.background])"))

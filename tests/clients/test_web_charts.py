@@ -190,11 +190,9 @@ def test_a_panel_costs_one_request(browser, node):
 
 
 def test_a_setpoint_from_before_the_range_has_a_line(browser, node, now):
-    """The second dryer repeated its setpoint until it died, so nothing is known of it now."""
     node.write("/write?db=dry&precision=s", "".join([
         f"dryer,id=1 setpoint=70 {now - 9 * 86400}\ndryer,id=1 setpoint=80,door=true {now - 3 * 86400}\n",
-        *(f"dryer,id=1 temp={78 + math.sin(age / 99)} {now - age}\n" for age in range(0, 1500, 10)),
-        *(f"dryer,id=2 temp=50,setpoint=55 {now - 7200 - age}\n" for age in range(0, 300, 10))]))
+        *(f"dryer,id=1 temp={78 + math.sin(age / 99)} {now - age}\n" for age in range(0, 1500, 10))]))
     browser.open(node, "/#db=dry")
     browser.click("#schema .item", "temp")
     browser.select("range", "1h")

@@ -94,6 +94,24 @@ def test_a_unit_stays_with_its_field(browser, node, now):
     assert "W" not in hover(browser, 0.99, ".panel:nth-child(2) .u-over")[1]
 
 
+def test_w5_no_other_field_has_the_unit(browser, node, now):
+    """The power of an idle machine is so small that it shares the axis of the temperature."""
+    write(node, now, [('idle power=0,temp=55.85,state="RUN"', age) for age in range(0, 3600, 10)])
+    store(node, "idle", {"panels": [
+        chart("Chart", "idle", "power), mean(temp", unit="W"),
+        value("Values", "idle", "state), last(temp), last(power", unit="°C"),
+        chart("All", "", "", query=f"SELECT * FROM idle WHERE {IN_RANGE}", unit="W"),
+        value("State", "idle", "state", unit="°C")]})
+    browser.open(node, "/#dashboard=idle&refresh=off")
+    settle(browser)
+    shoot(browser, "unit-of-one-line")
+    assert browser.texts(".panel h2") == ["Chartpower in W", "Values", "All", "State"]
+    assert browser.texts(".tile div") == ["RUN", "55.85°C", "0", "RUN"]
+    assert [hover(browser, 0.5, down=down) for down in (0.1, 0.95)] == [["temp", "55.85"], ["power", "0 W"]]
+    assert [text for text in browser.texts(".panel:first-child .u-value") if text] == ["0 W", "55.85"]
+    assert hover(browser, 0.5, ".panel:nth-child(3) .u-over", down=0.1) == ["temp", "55.85"]
+
+
 def test_limits_have_their_own_labels_and_hide_no_peak(browser, node, now):
     write(node, now, [(f"boiler temp={220 + 10 * math.sin(age / 200):.2f},bar={2.2 + 0.1 * math.cos(age / 150):.4f}",
                        age) for age in range(0, 3600, 10)])
@@ -136,6 +154,12 @@ def test_many_lines_leave_no_false_gap(browser, node, now):
     browser.see("#result", "20 of 3000 lines have a color, including the highest and the lowest. Of the others, 300")
     assert widest_gap(browser) < 0.05
     shoot(browser, "thousands-of-lines")
+
+
+def test_gray_points_between_empty_windows_have_a_tooltip(browser, node, now):
+    write(node, now, [(f"slow,id={n} load={n}", age) for n in range(41) for age in range(0, 3600, 60)])
+    explore(browser, node, now, f"SELECT mean(load) FROM slow WHERE {IN_RANGE} GROUP BY time($interval), *")
+    assert re.fullmatch(r"slow.load id=3\d", hover(browser, 0.507, down=0.25)[0])
 
 
 def test_many_lines_keep_their_spikes(browser, node, now):

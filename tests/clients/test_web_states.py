@@ -6,8 +6,8 @@ import time
 import pytest
 
 from harness import Cluster, wait_until
-from .browser import MARKUP, Browser
-from .drawing import LEGEND, explore, hover, shoot, write
+from .browser import MARKUP
+from .drawing import LEGEND, explore, hover, painted, shoot, state_colors, write
 from .panels import IN_RANGE, chart, settle, store
 
 pytestmark = pytest.mark.sweep
@@ -34,26 +34,9 @@ def now():
     return int(time.time())
 
 
-def state_colors(browser: Browser) -> dict[str, str]:
-    return dict(browser.value("[...document.querySelectorAll('.states span')]"
-                              ".map(e => [e.textContent, e.firstChild.style.background])"))
-
-
-def painted(browser: Browser, lane: str, *shares: float) -> list[str | None]:
-    """The states whose colors the canvas has at the top of a lane's bands."""
-    browser.value("new Promise(done => requestAnimationFrame(() => requestAnimationFrame(done)))")
-    names = {color: name for name, color in state_colors(browser).items()}
-    return [names.get(color) for color in browser.value("""arguments[1].map(share => {
-        const canvas = document.querySelector('canvas'), all = canvas.getBoundingClientRect();
-        const lane = arguments[0].getBoundingClientRect();
-        const {data} = canvas.getContext('2d').getImageData(lane.left + share * lane.width - all.left,
-            lane.top + 19 - all.top, 1, 1);
-        return `rgb(${data.slice(0, 3).join(', ')})`;
-    })""", browser.find(".lanes div", lane), shares)]
-
-
 def test_states_are_bands_with_gaps_and_stable_colors(browser, node, now):
-    """The first filler repeats its state, and has an outage. The others report only changes."""
+    """The first filler repeats its state, and has an outage that only a maximum age reveals. The others report only
+    changes."""
     odd = MARKUP.replace('"', '\\"') + " 清洗'"
     write(node, now, [
         *((f'filler,id=a state="{"RUN" if age > 900 else "CLEAN"}",rate={900 + age % 70}', age)
@@ -61,18 +44,21 @@ def test_states_are_bands_with_gaps_and_stable_colors(browser, node, now):
         ('filler,id=b state="STOP"', 90000), ('filler,id=b state="RUN"', 2700), (f'filler,id=b state="{odd}"', 1000),
         ('filler,id=c state="STOP"', 200000)])
     odd = odd.replace("\\", "")
-    for columns, rest in [("state, id", ""), ("*", "GROUP BY *"), ("last(state)", "GROUP BY time($interval), id"),
+    for columns, rest in [("duration()", "GROUP BY run(state), *"), ("state, id", ""), ("*", "GROUP BY *"),
+                          ("last(state)", "GROUP BY time($interval), id"),
                           ("mean(rate), last(state)", "GROUP BY time($interval), * fill(none)"),
                           ("state, rate", "GROUP BY id")]:
         explore(browser, node, now, f"SELECT {columns} FROM filler WHERE {IN_RANGE} {rest}")
-        assert painted(browser, "id=a", 0.1, 0.5, 0.7, 0.9) == ["RUN", None, "RUN", "CLEAN"], columns
-        assert len(browser.texts(LEGEND)) == ("rate" in columns or "*" in columns)
+        assert painted(browser, "id=a", 0.1, 0.7, 0.9) == ["RUN", "RUN", "CLEAN"], columns
+        assert len(browser.texts(LEGEND)) == (3 if "duration" in columns else "rate" in columns or "*" in columns)
         assert painted(browser, "id=b", 0.1, 0.5, 0.99) == ["STOP", "RUN", odd], columns
         if columns == "state, id":
             assert painted(browser, "id=c", 0.01, 0.99) == ["STOP", "STOP"]
-            assert hover(browser, 0.9, ".lanes div", "id=b") == ["filler.state id=b", odd]
+            name, state, report = hover(browser, 0.9, ".lanes div", "id=b")
+            assert (name, state) == ("filler.state id=b", odd)
+            assert time.strftime("%H:%M:%S", time.gmtime(now - 1000)) in report
             assert browser.texts(".lanes b") == ["CLEAN", odd, "STOP"] and not browser.texts("img")
-            assert not hover(browser, 0.5, ".lanes div", "id=a")
+            assert hover(browser, 0.5, ".lanes div", "id=c")[2] == "Last reported before this range"
             shoot(browser, "states")
     assert hover(browser, 0.1, ".lanes div", "id=b") == ["filler.state id=b", "STOP"]
     assert hover(browser, 0.1)[0] == "filler.rate id=a"
@@ -82,6 +68,10 @@ def test_states_are_bands_with_gaps_and_stable_colors(browser, node, now):
     browser.point(300, 400)
     wait_until(lambda: "RUN" not in state_colors(browser), "the chart does not zoom")
     assert state_colors(browser).items() <= colors.items() and "CLEAN" in state_colors(browser)
+
+    explore(browser, node, now, f"SELECT state FROM filler WHERE {IN_RANGE} GROUP BY run(state, 1m), *")
+    assert painted(browser, "id=a", 0.1, 0.5, 0.7) == ["RUN", None, "RUN"]
+    assert not hover(browser, 0.5, ".lanes div", "id=a")
 
     write(node, now, [('mixer phase="KNEAD"', 600)])
     browser.open(node, "/#db=mill")
@@ -99,11 +89,9 @@ def test_messages_are_no_states(browser, node, now):
     explore(browser, node, now, f"SELECT * FROM log WHERE {IN_RANGE}")
     browser.see("#result p", "log.message is not drawn as a state, since it has more than 20 different texts")
     assert browser.texts(STATES) == ["info"] and browser.texts(LEGEND) == ["log.load id=1"]
-    explore(browser, node, now, f"SELECT message FROM log WHERE {IN_RANGE}", (-60, -120))
-    assert not browser.texts(".chart"), "the last message is held like a state"
     explore(browser, node, now, f"SELECT * FROM valve WHERE {IN_RANGE} GROUP BY *")
-    browser.see("#result", "20 of 300 series")
-    assert len(browser.texts(LANES)) == 20
+    browser.see("#result", "100 of 300 series")
+    assert len(browser.texts(LANES)) == 100
     store(node, "texts", {"panels": [
         *(chart(table, "", "", query=f"SELECT {field} FROM {table} WHERE {IN_RANGE}")
           for table, field in [("log", "message"), ("trace", "text")]),
@@ -121,13 +109,16 @@ def changes(series: str, *states: tuple[int, str]) -> list[tuple[str, int]]:
     return [(f'{series} state="{state}"', 60 * minutes) for minutes, state in states]
 
 
-def test_a_state_that_never_repeats_lasts_until_now(browser, node, now):
-    """The machines cycle steadily before their fault. The last one sends each state again after reconnects."""
+def test_w4_a_state_lasts_until_the_next_however_it_is_reported(browser, node, now):
+    """The machines cycle steadily before their fault. One sends each state again after reconnects, and one
+    keeps repeating its fault for a while."""
     chance, rows = random.Random(1), []
     for jitter in 0, 5, 50:
         ages = [3 * HOUR + 300 * n + chance.randint(-jitter, jitter) * 3 // 2 for n in range(1, 60)]
         rows += [(f'cycle,m=j{jitter:02} state="{("RUN", "IDLE")[n % 2]}",mode={n % 2}', age)
                  for n, age in enumerate(ages)] + [(f'cycle,m=j{jitter:02} state="FAULT",mode=9', 3 * HOUR)]
+    rows += changes("cycle,m=burst", (350, "RUN"), (200, "STOP"))
+    rows += [('cycle,m=burst state="FAULT"', 3000 - n) for n in range(15)]
     write(node, now, rows + changes("cycle,m=resent", *(
         (start - n, state) for start, state in ((340, "RUN"), (200, "STOP"), (90, "RUN")) for n in range(4))))
     for q in RAW, WINDOWS, WINDOWS + " fill(none)":
@@ -136,34 +127,11 @@ def test_a_state_that_never_repeats_lasts_until_now(browser, node, now):
             for lane in "j00", "j05", "j50":
                 assert painted(browser, lane, 0.55, 0.99) == ["FAULT", "FAULT"], (q, hours, lane)
         assert painted(browser, "resent", 0.03, 0.3, 0.6, 0.99) == [None, "RUN", "STOP", "RUN"], q
+        assert painted(browser, "burst", 0.1, 0.4, 0.5, 0.8, 0.99) == ["RUN", "RUN", "STOP", "STOP", "FAULT"], q
     shoot(browser, "states-cycle")
     explore(browser, node, now, f"SELECT mode FROM cycle WHERE m = 'j05' AND {IN_RANGE}", (6 * HOUR, 0))
     assert hover(browser, 0.99)[1] == "9" and all(line := browser.drawn())
     assert len(line) > 0.95 * browser.find(".u-over").size["width"]
-
-
-def test_a_state_that_repeats_ends_when_its_device_is_silent(browser, node, now):
-    """All rows of a visit are in one window. A number that keeps changing is measured, whatever its name."""
-    visits = {"once": [20], "twice": [20, 10]}
-    write(node, now, [(f'dead,m={name} state="RUN",mode=1,error={age}', day * DAY + age)
-                      for name, days in visits.items() for day in days for age in range(0, 1800, 10)])
-    for q in RAW, WINDOWS, WINDOWS + " fill(none)":
-        explore(browser, node, now, q.format("dead"), (30 * DAY, 0))
-        assert browser.texts(STATES) == ["RUN"]
-        assert [painted(browser, name, 0.36, 0.5, 0.7, 0.99) for name in visits] == [[None] * 4] * 2, q
-    shoot(browser, "states-dead")
-    for field in "mode", "error":
-        explore(browser, node, now, WINDOWS.replace("state", field).format("dead") + " fill(none)", (30 * DAY, 0))
-        assert len([column for column in browser.drawn() if column]) < 40, field
-
-
-def test_a_regular_state_covers_the_edges_of_the_range(browser, node, now):
-    write(node, now, changes("hourly", *((60 * n + 30, "RUN" if n % 4 else "IDLE") for n in range(2, 30))))
-    for q in RAW, WINDOWS:
-        explore(browser, node, now, q.format("hourly"), (6 * HOUR, 0))
-        assert painted(browser, "state", 0.01, 0.3, 0.7, 0.8) == ["RUN", "IDLE", "RUN", None], q
-        explore(browser, node, now, q.format("hourly"), (260 * 60, 220 * 60))
-        assert painted(browser, "state", 0.01, 0.99) == ["IDLE", "IDLE"], q
 
 
 def test_conditions_invent_no_durations(browser, node, now):
@@ -174,19 +142,17 @@ def test_conditions_invent_no_durations(browser, node, now):
     for q, expected in [
             *((f"{rows} AND {bound}", ["RUN", "STOP", "RUN", None, None, None])
               for bound in ("time < now()-4h", f"(time <= '{date}')", "time < $from + 1h60m")),
-            (f"{rows} AND time > {now - 4 * HOUR}s", [None, None, None, "RUN", "CLEAN", "FAULT"]),
-            (f"{rows} LIMIT 3", [None, "STOP", "RUN", "RUN", None, None]),
-            (f"{rows} ORDER BY time DESC LIMIT 3", [None, None, None, None, "CLEAN", "FAULT"])]:
+            (f"{rows} AND time > {now - 4 * HOUR}s", [None, None, None, "RUN", "CLEAN", "FAULT"])]:
         explore(browser, node, now, q, (6 * HOUR, 0))
         assert painted(browser, "state", *shares) == expected and NO_DURATION not in browser.texts("#result")[0], q
-    for q, reason in [(rows.replace("m = 'a' AND", ""), "several series"),
+    for q, reason in [(f"{rows} LIMIT 3", "LIMIT"),
                       (f"SELECT state FROM ({rows} AND state != 'RUN')", "not a simple one"),
                       (f"{rows} AND state = 'STOP'", "conditions"),
                       (rows.replace("state", "last(state)") + " AND state != 'RUN' GROUP BY time(10s)", "conditions"),
                       (f"{rows} AND (m = 'b' OR \"state\" != 'RUN')", "conditions")]:
         explore(browser, node, now, q, (6 * HOUR, 0))
         assert painted(browser, "state", *shares) == [None] * 6, q
-        assert re.search(f"{NO_DURATION}, because .*{reason}", browser.texts("#result")[0]), q
+        assert re.search(f"{NO_DURATION}.*, because .*{reason}", browser.texts("#result")[0]), q
         assert hover(browser, 1 / 6 + 0.002, ".lanes div")[1:] == ["STOP"], q
     shoot(browser, "states-filtered")
 
@@ -194,7 +160,8 @@ def test_conditions_invent_no_durations(browser, node, now):
 def test_a_table_in_the_tree_has_all_its_lanes(browser, node, now):
     write(node, now, changes("hall,m=a", (50, "RUN"), (40, "STOP"), (10, "FAULT")) + changes("hall,m=b", (5, "RUN"))
           + changes("hall,m=c", (2 * 24 * 60, "STOP"))
-          + [row for n in range(25) for row in changes(f"park,m=m{n:02}", (40 - n, "FAULT" if n == 24 else "RUN"))])
+          + [row for n in range(105)
+             for row in changes(f"park,m=m{n}", (40 - n % 30, "FAULT" if n == 104 else "RUN"))])
     browser.open(node, "/#db=mill")
     browser.wait_idle()
     browser.click("#schema summary", "hall")
@@ -202,23 +169,9 @@ def test_a_table_in_the_tree_has_all_its_lanes(browser, node, now):
     browser.select("range", "1h")
     assert [painted(browser, f"m={name}", 0.97) for name in "abc"] == [["FAULT"], ["RUN"], ["STOP"]]
     browser.click("#schema summary", "park")
-    browser.see("#result", "20 of 25 series")
-    assert painted(browser, "m=m24", 0.99) == ["FAULT"], "the only fault is hidden"
+    browser.see("#result", "100 of 105 series")
+    assert painted(browser, "m104", 0.99) == ["FAULT"], "the only fault is hidden"
     shoot(browser, "states-tree")
-
-
-def test_a_panel_of_states_costs_two_requests(browser, node, now):
-    write(node, now, [(f'cell,m={n} state="RUN",job="J{n % 3}",door=true', 2 * DAY) for n in range(9)])
-    store(node, "cells", {"panels": [chart("Cells", "", "", query=f"SELECT * FROM cell WHERE {IN_RANGE}")]})
-    browser.open(node, "/#dashboard=cells&refresh=off")
-    settle(browser)
-    assert len(browser.texts(LANES)) == 18 and len(browser.texts(LEGEND)) == 9
-    browser.value("performance.clearResourceTimings()")
-    browser.click("#refresh-now")
-    settle(browser)
-    sent = browser.value("performance.getEntriesByType('resource').map(e => new URL(e.name).searchParams.get('q'))")
-    _, edges = [q for q in sent if q and q.startswith("SELECT") and "cell" in q]
-    assert all(" LIMIT " in statement and " SLIMIT " in statement for statement in edges.split(";"))
 
 
 def test_colors_keep_their_meaning(browser, node, now):

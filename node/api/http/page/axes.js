@@ -3,7 +3,8 @@
 // A temperature beside a power would be a flat line at zero, so it gets an axis of its own. An idle host is flat too,
 // but must stay comparable with the busy ones. So the lines of one field always share an axis.
 //
-// A curve is a line with its `low`, `high` and `mean` value. A vertical axis is {scale, curves, unit, isPrefixed}.
+// A curve is a line with its `low`, `high` and `mean` value, and its `unit`. A vertical axis is {scale, curves, unit,
+// isPrefixed}, and has a unit only if all its curves have it.
 
 // Fields are split if one is this many times as large as the next. A chart that is split stays so down to the second
 // ratio, or it would change back and forth with each refresh.
@@ -28,22 +29,29 @@ const lowestOf = curves => curves.reduce((least, {low}) => Math.min(least, low),
 const highestOf = curves => curves.reduce((most, {high}) => Math.max(most, high), -Infinity);
 const quantityOf = ({origin: {name, field, call = ''}}) => JSON.stringify([name, field, KEEPS_UNIT.test(call) || call]);
 
-// Returns a function that tells whether a line has the panel's unit. That belongs to the first numeric field that the
-// query names, even if it has no rows. Undefined if the query gives its fields no order.
-function unitOwnerOf({selection, lines, series, hasNamePattern}) {
+// Whether lines or readings are all of one column, or of one field that several functions summarize.
+const isOneQuantity = items =>
+  new Set(items.map(({origin}) => origin.field ? quantityOf({origin}) : JSON.stringify(origin))).size == 1;
+
+// Returns a function that tells whether one of the lines or readings of a result has the panel's unit. That belongs to
+// the first numeric field that the query names, even if it has no rows. If the query gives its fields no order, only a
+// single one can have it.
+function unitOwnerOf({selection, series, hasNamePattern, isUnordered}, items) {
+  const isText = item => item.isText || isString(item.value), isOne = isOneQuantity(items.filter(one => !isText(one)));
   const {table, fields = [], columns} = selection ?? {};
   if (!columns && fields.length > 1) return line => metricsOf(table, fields[0]).includes(line.origin.name);
-  const first = columns?.find(({field}) => !series[0]?.tagColumns?.includes(field) &&
-    !lines.some(line => line.isText && line.origin.field == field));
+  const first = !isUnordered && columns?.find(({field}) => !series[0]?.tagColumns?.includes(field) &&
+    !items.some(item => isText(item) && item.origin.field == field));
   if (first) return line => quantityOf(line) == quantityOf({origin: {name: table, ...first}});
   // In a query that is not simple, the unit may have been meant for a column or a metric that has no values.
   if (hasNamePattern && !selection && series.every(({name}) => name && name == series[0].name)) return () => false;
   const isSilent = (_, at) => series.every(({values}) => values.every(row => row[at] == null));
   if (!selection && series[0]?.columns.some(isSilent)) return () => false;
+  return item => isOne && !isText(item);
 }
 
-// The fields are divided where their sizes differ most. The panel's unit cannot be right for both sides, so only the
-// line that `ownsUnit` has it, on the left. If it is unknown which line that is, only an undivided chart has the unit.
+// The fields are divided where their sizes differ most. The panel's unit cannot be right for all fields, so only the
+// lines that `ownsUnit` have it, on the left.
 function verticalAxesOf(curves, unit, ownsUnit, wasSplit) {
   const sizes = new Map(), sizeOf = ({line}) => sizes.get(quantityOf(line));
   for (const curve of curves) sizes.set(quantityOf(curve.line), Math.max(sizeOf(curve) ?? 0, -curve.low, curve.high));
@@ -51,11 +59,19 @@ function verticalAxesOf(curves, unit, ownsUnit, wasSplit) {
   const ratios = sorted.slice(1).map((size, at) => size / sorted[at]);
   const most = ratios.reduce((a, b) => Math.max(a, b), 0);
   const border = most >= (wasSplit ? REJOIN_RATIO : SPLIT_RATIO) ? sorted[ratios.indexOf(most)] : Infinity;
-  const owner = ownsUnit && curves.find(curve => ownsUnit(curve.line));
-  const isLeft = curve => sizeOf(curve) > border == sizeOf(owner ?? curves[0]) > border;
-  return [{scale: 'y', unit: (ownsUnit ? owner : border == Infinity) ? unit : '', curves: curves.filter(isLeft)},
-    {scale: 'right', unit: '', curves: curves.filter(curve => !isLeft(curve))}].filter(axis => axis.curves.length)
-    .map(axis => ({...axis, isPrefixed: hasPrefixes(lowestOf(axis.curves), highestOf(axis.curves), axis.unit)}));
+  for (const curve of curves) curve.unit = ownsUnit(curve.line) ? unit : '';
+  const owner = curves.find(curve => curve.unit) ?? curves[0];
+  const isLeft = curve => sizeOf(curve) > border == sizeOf(owner) > border;
+  return [['y', curves.filter(isLeft)], ['right', curves.filter(curve => !isLeft(curve))]]
+    .filter(([, own]) => own.length).map(([scale, own]) => ({scale, curves: own,
+      unit: own.every(curve => curve.unit) ? unit : '',
+      isPrefixed: hasPrefixes(lowestOf(own), highestOf(own), own.includes(owner) ? owner.unit : '')}));
+}
+
+// What the heading of a panel says about its unit.
+function unitHeading([left]) {
+  const owner = left?.curves.find(curve => curve.unit);
+  return !owner ? '' : left.unit || `${owner.line.label || owner.line.title} in ${owner.unit}`;
 }
 
 function axisTitle({curves, unit}) {

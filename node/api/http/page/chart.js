@@ -8,14 +8,27 @@ const EXPAND_GAPS = 2;
 // A drag of fewer pixels is a click or a tap.
 const DRAG_MIN = 4, TOUCH_DRAG_MIN = 24;
 const LIMIT_TEXT_HEIGHT = 16;
-// No early line is red, which would look like an alarm.
-const HUES = [205, 28, 155, 272, 325, 182, 52, 235];
+// How far from the pointer a lone point of a gray line is found.
+const GRAY_REACH = 30;
+// Hue, saturation, and what is added to the theme's lightness. None is red, which would look like an alarm. More colors
+// could not be told apart, so further lines repeat them in dashes.
+const LINE_COLORS = [[205, 72, 0], [28, 90, 6], [150, 72, -6], [272, 72, 8], [325, 80, 12], [52, 90, 0], [182, 90, 2],
+  [236, 70, -8], [20, 55, -14], [92, 65, 10]];
+const DASH = [6, 4];
 
 const charts = new Set();
 
 let theme;
 const themed = name => (theme ??= {})[name] ??= getComputedStyle(document.body).getPropertyValue(name);
-const colorOf = (at, light = 'var(--line)') => `hsl(${HUES[at] ?? at * 137.5 % 360} 72% ${light})`;
+const isDashed = color => color >= LINE_COLORS.length;
+
+function colorOf(color, light = 'var(--line)') {
+  const [hue, saturation, more] = LINE_COLORS[color % LINE_COLORS.length];
+  return `hsl(${hue} ${saturation}% calc(${light} + ${more}%))`;
+}
+
+const swatchOf = ({isGray, curves: [{color}]}) => isGray ? 'var(--dim)' : !isDashed(color) ? colorOf(color)
+  : `repeating-linear-gradient(90deg, ${colorOf(color)} 0 5px, transparent 5px 8px)`;
 
 const shownEntries = (plot, entries) => entries.filter((_, at) => plot.series[at + 1].show);
 
@@ -75,10 +88,11 @@ function endPoints(plot, line, isRoom) {
 
 // A chart keeps its elements while it gets the same lines, so a refresh disturbs neither the pointer nor the focus.
 // With a span, it covers that, and a selection goes to `zoom`. Without, it zooms into the data that it has.
-// `hidden` has the names of the lines that are switched off. The charts of panels share their cursor.
+// `hidden` has the names of the lines that are switched off, and `colors` their colors (gray.js). The charts of panels
+// share their cursor.
 class Chart {
-  constructor({label, zoom, hidden = new Set(), isPanel = false}) {
-    Object.assign(this, {zoom, hidden, isPanel});
+  constructor({label, zoom, hidden = new Set(), colors = new Map(), isPanel = false}) {
+    Object.assign(this, {zoom, hidden, colors, isPanel});
     this.area = make('div', {class: 'area'});
     this.legend = make('div', {class: 'legend'});
     this.overlay = make('div', {class: 'marks'});
@@ -105,13 +119,15 @@ class Chart {
     charts.delete(this);
   }
 
-  // `all` has the lines of `result`, at least one. Returns a note about what is left out.
+  // `result` has at least one line. Returns a note about what is left out.
   // `marksOf` gets the lines that are drawn on an axis, and returns their marks. It is called again by showMarks().
-  show(all, result, span, {unit = '', marksOf}) {
+  show(result, span, {unit = '', marksOf}) {
+    const all = inOrderOfTags(result.lines), margin = result.window ?? span?.step;
     const namesOf = lines => this.isPanel ? shortNames(lines) : lines.map(line => line.name);
     const curves = all.filter(line => !line.isText).map(curveOf), states = all.filter(line => line.isText);
-    this.axes = verticalAxesOf(curves, unit, unitOwnerOf(result), this.axes?.length > 1);
-    const entries = this.entries = entriesOf(curves, this.axes, namesOf, result.isSampled ? undefined : result.step);
+    this.axes = verticalAxesOf(curves, unit, unitOwnerOf(result, all), this.axes?.length > 1);
+    const entries = this.entries =
+      entriesOf(curves, this.axes, namesOf, result.isSampled ? undefined : result.step, this.colors);
     this.lanes.show(states, namesOf, this.box, !curves.length);
     const tables = [...entries.map(({curves, isGray}) => isGray ? placeholderOf(curves) : curves[0].table),
       ...states.length ? [[this.lanes.edges()]] : []];
@@ -119,12 +135,12 @@ class Chart {
     // The first and the last window may have their times just outside the span.
     const times = [...entries.flatMap(entry => entry.curves), ...this.lanes.all]
       .flatMap(({line: {points}}) => [points[0].time, points.at(-1).time])
-      .filter(time => time >= span?.from - span?.step && time <= span?.to + span?.step);
+      .filter(time => time >= span?.from - margin && time <= span?.to + margin);
     this.covered = span && [Math.min(span.from, ...times), Math.max(span.to, ...times)];
     this.marksOf = marksOf;
     this.marks = this.findMarks();
-    const shape = JSON.stringify([entries.map(({name, axis, curves}) => [name, axis.scale, !!curves[0].line.isStepped]),
-      this.lanes.all.length, !span]);
+    const shape = JSON.stringify([this.lanes.all.length, this.lanes.beside, !span, this.axes.map(axis => axis.unit),
+      entries.map(({name, axis, curves: [{line, color}]}) => [name, axis.scale, !!line.isStepped, color])]);
     if (shape == this.shape) {
       this.plot.setData(data);
     } else {
@@ -163,9 +179,9 @@ class Chart {
     if (isGray)
       return {...common, stroke: () => themed('--dim'), paths: () => null, points: {show: false}, value: () => ''};
     const stroke = () => colorOf(color, themed('--line'));
-    const text = (value, {axis, curves}) => axisText(this.scaled(value, curves[0], axis), axis);
+    const text = (value, {axis, curves}) => axisText(this.scaled(value, curves[0], axis), axis, curves[0].unit);
     return {...common, width: 1.6, stroke, value: (plot, value) => value == null ? '' : text(value, this.entries[at]),
-      ...line.isStepped && {paths: uPlot.paths.stepped({align: 1})},
+      ...line.isStepped && {paths: uPlot.paths.stepped({align: 1})}, ...isDashed(color) && {dash: DASH},
       points: {size: 4, fill: stroke, filter: endPoints}};
   }
 
@@ -175,7 +191,7 @@ class Chart {
       if (show != null) this.hidden[show ? 'delete' : 'add'](plot.series[line].label);
     };
     const mount = (plot, legend) => this.legend.replaceChildren(legend);
-    const fill = (plot, line) => this.entries[line - 1].isGray ? 'var(--dim)' : colorOf(line - 1);
+    const fill = (plot, line) => swatchOf(this.entries[line - 1]);
     const drawBehind = plot => shownEntries(plot, this.entries).reverse()
       .forEach(entry => (entry.isGray ? drawGrayLines : drawBars)(plot, entry));
     // A drag belongs to one chart, so only the movements are shared.
@@ -183,7 +199,7 @@ class Chart {
     return {
       ...this.size, ms: 1, axes: axisOptions(axes, at => this.axes[at]),
       padding: [8 + lanes.above, (plot, side, hasAxis) => hasAxis[1] ? 0 : 36, 0,
-        (plot, side, hasAxis) => hasAxis[3] ? 0 : 36],
+        (plot, side, hasAxis) => Math.max(lanes.beside - 36, 0) + (hasAxis[3] ? 0 : 36)],
       scales: {x: this.covered ? {range: () => this.covered} : {},
         ...Object.fromEntries(axes.map(({scale}) => [scale, {range}]))},
       cursor: {y: false, drag: {setScale: false}, hover: {skip: [undefined]}, ...this.isPanel && {sync}},
@@ -200,18 +216,20 @@ class Chart {
   // The time, the name and the value of the line that is nearest to the pointer, if there is one.
   nearestValue(plot) {
     const {top, left, idxs} = plot.cursor;
+    const pointed = plot.posToVal(left, 'x'), reach = plot.posToVal(left + GRAY_REACH, 'x') - pointed;
     const distance = ({value, axis}) => Math.abs(plot.valToPos(value, axis.scale) - top);
     const [nearest] = this.entries.flatMap(({axis, curves, isGray}, at) => !plot.series[at + 1].show ? []
-      : isGray ? curves.map(curve => ({axis, curve, ...grayPointAt(curve, plot.posToVal(left, 'x'))}))
+      : isGray ? curves.map(curve => ({axis, curve, ...grayPointAt(curve, pointed, reach)}))
       : {axis, curve: curves[0], time: plot.data[0][idxs[at + 1]], value: plot.data[at + 1][idxs[at + 1]]})
       .filter(({value}) => value != null).sort((a, b) => distance(a) - distance(b));
     if (!nearest) return;
     const {axis, curve, time, value} = nearest, bar = curve.line.bars.find(bar => bar.time == time);
     const name = make('div', {}, curve.name), parts = value => this.scaled(value, curve, axis);
     if (curve.color != null) name.style.color = colorOf(curve.color, 'var(--light)');
-    return [make('span', {}, localTime(time)), name, make('b', {}, withUnit(parts(value), axis.unit)),
-      ...parts(value)[1] ? [make('span', {}, withUnit([rounded(value), ''], axis.unit))] : [],
-      bar ? ` (${axisText(parts(bar.min), axis)} to ${axisText(parts(bar.max), axis)})` : ''];
+    const text = value => axisText(parts(value), axis, curve.unit);
+    return [make('span', {}, localTime(time)), name, make('b', {}, withUnit(parts(value), curve.unit)),
+      ...parts(value)[1] ? [make('span', {}, withUnit([rounded(value), ''], curve.unit))] : [],
+      bar ? ` (${text(bar.min)} to ${text(bar.max)})` : '', ...lastReportOf(curve.line, time)];
   }
 
   // The tooltip is on the side of the pointer that has more space.
@@ -223,7 +241,7 @@ class Chart {
     tooltip.hidden = !content;
     if (!content) return;
     tooltip.replaceChildren(...content);
-    Object.assign(tooltip.style, {top: `${Math.max(0, top - 70)}px`,
+    Object.assign(tooltip.style, {top: `${Math.max(-lanes.above, Math.min(top, laneTop) - 70)}px`,
       left: isLeft ? '' : `${left + 12}px`, right: isLeft ? `${width - left + 12}px` : ''});
   }
 

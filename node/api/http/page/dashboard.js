@@ -110,6 +110,7 @@ function showFreshness() {
     !stale && states.includes('current') && `Updated ${localSecond(oldest('current')).slice(11)}`]
     .filter(Boolean).join(' · '));
   if (isWall()) showWallBanners();
+  fitWall();
   $('not-live').hidden = !!range.last;
   $('no-panels').hidden = !board.content || states.length > 0;
 }
@@ -183,12 +184,27 @@ async function refreshBoard() {
 
 // ---- A wall display ----
 
+// Smaller text could not be read.
+const WALL_ZOOM_MIN = 0.4;
+
 let wakeLock;
 
 // Browsers offer the lock only over TLS, and release it whenever the page is hidden.
 async function keepScreenOn() {
   if (isWall() && !(wakeLock?.released === false)) wakeLock = await navigator.wakeLock?.request().catch(() => {});
   else if (!isWall()) wakeLock?.release();
+}
+
+// Nobody scrolls a wall, so its panels shrink until they fit. Those of a phone are in one column, and cannot. They grow
+// again only for another screen or dashboard, and do not jump with each banner.
+function fitWall() {
+  const {style} = $('panels'), page = document.documentElement;
+  const screen = [isWall(), innerWidth, innerHeight, board.version, boardKey()];
+  if (!isSame(screen, board.screen)) style.zoom = '';
+  board.screen = screen;
+  if (!isWall() || matchMedia('(max-width: 50rem)').matches) return;
+  while (page.scrollHeight > page.clientHeight && (style.zoom || 1) > WALL_ZOOM_MIN)
+    style.zoom = (style.zoom || 1) * 0.95;
 }
 
 // An upgraded node has a new page. This runs just after the node has served a dashboard, so the reload ends neither on

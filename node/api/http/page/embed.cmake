@@ -4,7 +4,7 @@
 
 # The scripts become one module, in this order, so they share their top-level names.
 set(scripts dom clock zone session request range timebar selection lines states markers
-    conditions periods held units axes gray lanes chart result download schema tree suggest
+    runs charted units axes gray lanes chart result download schema tree suggest
     completion history explore kinds variables value panel dashboard editor alarms preview alarmform
     health devices tasks silent rejected firing alerts webhooks fleet
     main)

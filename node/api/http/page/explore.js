@@ -13,7 +13,8 @@ let showLatestAges;
 let shown;
 // The last query that the tree has suggested, with the panels that it can become.
 let suggested;
-const resultCharts = [], hiddenLines = new Set();
+// The charts are made anew with each refresh, but their lines stay hidden and keep their colors.
+const resultCharts = [], hiddenLines = new Set(), lineColors = new Map();
 
 const readState = () => ({q: $('q').value, language: $('language').value, db: $('db').value, policy: $('policy').value,
   range: readRange(), refresh: $('refresh').value});
@@ -108,33 +109,23 @@ function showResults(results, span) {
   if (!results.length) showLatest([]);
   const {state} = shown ?? {};
   resultCharts.splice(0).forEach(chart => chart.destroy());
-  putScrolled('result', ...results.flatMap(result => elementsOf(result, lines => {
-    const chart = newChart({label: 'Chart of the table below', zoom, hidden: hiddenLines});
+  putScrolled('result', ...results.flatMap(({charted, ...result}) => elementsOf(result, charted, () => {
+    const chart = newChart({label: 'Chart of the table below', zoom, hidden: hiddenLines, colors: lineColors});
+    const buttons = state.language != 'influxql' || !shown.choice ? []
+      : counterButtons(shown.choice, charted.lines, choice => choose(choice, {isTick: true}));
     resultCharts.push(chart);
-    return [chart.box, note(chart.show(lines, result, span, {marksOf: drawn => limitsOf(state, result, drawn)}))];
+    return [chart.box, note(chart.show(charted, span, {marksOf: drawn => limitsOf(state, charted, drawn)})),
+      ...buttons.length ? [make('div', {class: 'actions'}, ...buttons)] : []];
   })));
   $('add-panel').disabled = $('add-alarm').disabled = results.length != 1;
   $('download').disabled = !results.some(result => result.series.length || result.isCut);
   $('download-readings').disabled = $('download').disabled || !shown.choice;
 }
 
-// The table has the rows of the query as it was written, so the lines with their markers need a result of their own.
-async function findLines(result, state, span, signal) {
-  const source = {...state, signal}, {q} = state, {selection} = result;
-  const run = (q, own = span, room = 1) => execute(source, {...state, q}, own, room * CELLS_SHOWN);
-  if (state.language == 'influxql') await markTagColumns(state, result, q, 1).catch(() => {});
-  result.lines = linesOf(result);
-  if (result.isCut) return;
-  if (state.language != 'influxql') return breakPromqlLines(source, q, span, result, CELLS_SHOWN);
-  const marked = (result.lines.length || selection?.fields.length) && await runWithMarkers(run, source, q, selection);
-  const drawn = marked && !marked.isCut ? {...marked, selection} : result;
-  await markTagColumns(state, drawn, q, 1).catch(() => {});
-  result.lines = await withHeldLines(run, source, q, span, {...drawn, lines: linesOf(drawn)});
-}
-
 async function show(state, signal) {
   const started = performance.now(), span = spanOf(state.range);
   const selection = selectionOf(state.q, state.language);
+  if (state.q != shown?.state.q || state.db != shown.state.db) hiddenLines.clear();
   // The buttons keep working during a refresh.
   const own = shown = {state, span, selection, choice: shown?.state == state ? shown.choice : undefined};
   const [results, choice] = await Promise.all([execute({...state, signal}, state, span, CELLS_SHOWN),
@@ -142,8 +133,9 @@ async function show(state, signal) {
   for (const result of results) result.selection = selection;
   await Promise.all(results.map(result => state.language == 'influxql'
     ? warnOfMixedRows(result, state).catch(() => {}) : explainEmpty(result, state, span, signal)));
-  for (const result of results) await findLines(result, state, span, signal);
-  results.forEach(dropFreeText);
+  // The table has the rows of the query as it was written, so the chart needs a result of its own.
+  for (const result of results)
+    result.charted = await chartedResult({...state, signal}, state, span, CELLS_SHOWN, {}, result);
   const latest = await latestOf(choice, state, signal).catch(error => void results[0].messages.push(error.message));
   signal.throwIfAborted();
   showLatest(latest ?? [], choice);

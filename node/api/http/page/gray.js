@@ -33,14 +33,31 @@ function grayCurves(curves, axes) {
     ...spreadByRank(curves.filter(curve => !extremes.has(curve)), GRAY_LINES_MAX - extremes.size)]);
 }
 
+// `colors` has the number of each line's color, by its name. A line keeps that as others come and go, and a new one
+// gets the first that no other has had, if there is one. A chart of nothing but new lines begins anew.
+function assignColors(curves, colors) {
+  if (!curves.some(({line}) => colors.has(line.name))) colors.clear();
+  const free = new Set(Array(LINES_MAX).keys());
+  for (const curve of curves) {
+    if (free.delete(colors.get(curve.line.name))) curve.color = colors.get(curve.line.name);
+  }
+  for (const curve of curves.filter(curve => curve.color == null)) {
+    const used = new Set(colors.values());
+    curve.color = [...free].find(color => !used.has(color)) ?? [...free][0];
+    free.delete(curve.color);
+    for (const [name, color] of colors) if (color == curve.color) colors.delete(name);
+    colors.set(curve.line.name, curve.color);
+  }
+}
+
 // The entries of a legend (chart.js). Each curve in them gets its `name`, its `table` of times and values, and the
 // number of its `color` unless it is gray.
-function entriesOf(curves, axes, namesOf, step) {
+function entriesOf(curves, axes, namesOf, step, colors) {
   const colored = coloredCurves(curves, axes);
   const gray = grayCurves(curves.filter(curve => !colored.includes(curve)), axes);
   const drawn = [...colored, ...gray], names = namesOf(drawn.map(curve => curve.line));
-  drawn.forEach((curve, at) => Object.assign(curve,
-    {name: names[at], table: pointsOf(curve.line, step), color: at < colored.length ? at : undefined}));
+  drawn.forEach((curve, at) => Object.assign(curve, {name: names[at], table: pointsOf(curve.line, step)}));
+  assignColors(colored, colors);
   const others = axes.map(axis => ({axis, isGray: true, curves: axis.curves.filter(curve => gray.has(curve))}));
   const axisOf = curve => axes.find(axis => axis.curves.includes(curve));
   return [...colored.map(curve => ({name: curve.name, axis: axisOf(curve), curves: [curve]})),
@@ -84,10 +101,11 @@ function drawGrayLines({ctx, bbox, valToPos}, {axis: {scale}, curves}) {
   ctx.restore();
 }
 
-// The point of a gray line that is nearest to a time, as {time, value}. Beyond its ends and in a gap, it has no value.
-function grayPointAt({table: [times, values]}, time) {
-  const next = times.findIndex(one => one >= time);
-  if (next < 1 || values[next - 1] == null || values[next] == null) return {};
-  const at = time - times[next - 1] < times[next] - time ? next - 1 : next;
-  return {time: times[at], value: values[at]};
+// The point of a gray line that is nearest to a time, as {time, value}. Beyond its ends and in a gap, only a point
+// within `reach` counts. If windows are shorter than the time between reports, each point is between two gaps.
+function grayPointAt({table: [times, values]}, time, reach) {
+  const next = times.findIndex(one => one >= time), isJoined = values[next - 1] != null && values[next] != null;
+  const distance = at => values[at] == null ? Infinity : Math.abs(times[at] - time);
+  const at = times.reduce((best, _, at) => distance(at) < distance(best) ? at : best, 0);
+  return isJoined || distance(at) <= reach ? {time: times[at], value: values[at]} : {};
 }

@@ -2,11 +2,13 @@
 //
 // The lanes are above the lines of a chart, and share their time axis and cursor. Without lines, they fill the plot.
 
-const LANES_MAX = 20;
+const LANES_MAX = 100;
 // In pixels. A lane has its name above its bands, and grows if its panel has space to spare.
 const LANE_HEIGHT = 38, LANE_HEIGHT_MAX = 64, LANE_NAME_HEIGHT = 17, LANE_GAP = 3, LANES_MARGIN = 6;
-// The width of a band without a duration.
-const MARK_WIDTH = 3;
+// More lanes than these are slim. They have their names on the left, and no labels, among which a fault would hide.
+const TALL_LANES_MAX = 8, SLIM_HEIGHT = 11, SLIM_HEIGHT_MAX = 24, SLIM_NAME_WIDTH_MAX = 130;
+// The least width of a band, and that of a mark.
+const BAND_WIDTH_MIN = 2, MARK_WIDTH = 3;
 // The colors of states are light in both themes.
 const BAND_INK = '#10181f';
 
@@ -15,51 +17,70 @@ const stateLabel = text => text.trim() ? text : text ? '(blank)' : '(empty)';
 // If some lanes must be left out, those with the rarest states stay, so that the only FAULT is not hidden. A state also
 // counts as rare if few lanes end in it.
 function rarestLanes(lanes) {
-  const keysOf = ({bands}) => [...new Set(bands.map(band => `in ${band.text}`)), `last ${bands.at(-1)?.text}`];
+  const keysOf = ({line: {points}}) =>
+    [...[...new Set(points.map(point => point.value))].map(text => `in ${text}`), `last ${points.at(-1)?.value}`];
   const counts = groupsOf(lanes.flatMap(keysOf), key => key);
   const ranked = lanes.map(lane => ({lane, count: Math.min(...keysOf(lane).map(key => counts.get(key).length))}))
     .sort((a, b) => a.count - b.count).slice(0, LANES_MAX);
   return lanes.filter(lane => ranked.some(one => one.lane == lane));
 }
 
-// A short stop must not vanish, so a band gets at least one pixel, unless its neighbors have already taken those.
-function drawBands({ctx, bbox, valToPos}, {bands, colors}, top, height) {
-  const end = Math.round(bbox.left + bbox.width), xOf = ms => Math.round(valToPos(ms, 'x', true));
-  let painted = Math.round(bbox.left);
-  for (const {from, to, text} of bands) {
-    const least = from == to ? Math.round(MARK_WIDTH * devicePixelRatio) : 1;
-    const left = Math.max(xOf(from) == end ? end - least : xOf(from), painted);
-    const right = Math.min(Math.max(xOf(to), left + least), end);
-    if (left > xOf(to) + 1 || left >= right) continue;
-    ctx.fillStyle = colors.get(text);
-    ctx.fillRect(left, top, right - left, height);
-    painted = from == to ? left + 1 : right;
-    const space = right - left - 8 * devicePixelRatio;
-    if (space > 0 && ctx.measureText(text).width <= space) {
-      ctx.fillStyle = BAND_INK;
-      ctx.fillText(text, (left + right) / 2, top + height / 2 + devicePixelRatio);
-    }
-  }
+// Where a band is painted, as [left, right] in the pixels of the canvas. A short stop must not vanish.
+function extentOfBand({bbox, valToPos}, {time, to}) {
+  const start = Math.round(bbox.left), end = Math.round(bbox.left + bbox.width);
+  const left = Math.round(valToPos(time, 'x', true)), right = Math.round(valToPos(to, 'x', true));
+  if (right < start || left > end) return [start, start];
+  const least = Math.round((time == to ? MARK_WIDTH : BAND_WIDTH_MIN) * devicePixelRatio);
+  const first = Math.min(Math.max(left, start), end - least);
+  return [first, Math.min(Math.max(right, first + least), end)];
 }
 
-// `all` has the lanes, each {line, name, bands, colors}. `above` is how far they reach above uPlot's plotting area.
+// After the last report, the state is only assumed, since its device may have died. The lower half is pale there.
+function drawBands(plot, {line: {reportedAt, points}, bands, colors}, y, height, hasLabels) {
+  const {ctx} = plot, labels = [];
+  for (const band of bands) {
+    const [left, right] = extentOfBand(plot, band), top = Math.round(band.top * height);
+    ctx.fillStyle = colors.get(band.value);
+    ctx.fillRect(left, y + top, right - left, Math.max(1, Math.round(band.bottom * height) - top));
+    const space = right - left - 8 * devicePixelRatio, isWhole = !band.top && band.bottom == 1;
+    if (hasLabels && isWhole && space > 0 && ctx.measureText(band.value).width <= space)
+      labels.push([band.value, left + right]);
+  }
+  const {time, to} = points.at(-1);
+  const [left, right] = reportedAt < to ? extentOfBand(plot, {time: Math.max(time, reportedAt), to}) : [0, 0];
+  ctx.fillStyle = themed('--card');
+  ctx.globalAlpha = 0.65;
+  if (right - left > MARK_WIDTH * devicePixelRatio) ctx.fillRect(left, y + height / 2, right - left, height / 2);
+  Object.assign(ctx, {globalAlpha: 1, fillStyle: BAND_INK});
+  for (const [text, edges] of labels) ctx.fillText(text, edges / 2, y + height / 2 + devicePixelRatio);
+}
+
+// For a tooltip at a time that is after the last report of a state or a step.
+const lastReportOf = ({reportedAt}, time) => !(reportedAt < time) ? [] : [make('span', {},
+  Number.isFinite(reportedAt) ? `Last reported at ${localSecond(reportedAt)}` : 'Last reported before this range')];
+
+// `all` has the lanes, each {line, name, bands, colors}. `above` is how far they reach above uPlot's plotting area,
+// and `beside` how far their names reach to the left of it.
 class Lanes {
   names = make('div', {class: 'lanes'});
   legend = make('div', {class: 'states'});
 
-  // `box` is the element of the chart, which grows by the height of the lanes. A series without a change in the range
-  // comes last in `lines`, so they are sorted, or its lane would move with each change.
+  // `box` is the element of the chart, which grows by the height of the lanes.
   show(lines, namesOf, box, isAlone) {
-    const {compare} = new Intl.Collator('en', {numeric: true});
-    const shown = rarestLanes([...lines].sort((a, b) => compare(a.name, b.name))
-      .map(line => ({line, bands: bandsOf(line)})));
-    const names = namesOf(shown.map(lane => lane.line)), height = shown.length * LANE_HEIGHT;
-    const colors = stateColorsOf(shown.flatMap(({bands}) => bands.map(band => band.text)));
-    this.all = shown.map((lane, at) => ({...lane, name: names[at], colors}));
-    Object.assign(this, {isAlone, above: isAlone || !height ? 0 : height + LANES_MARGIN});
+    const shown = rarestLanes(lines.map(line => ({line}))).map(lane => lane.line);
+    const isSlim = shown.length > TALL_LANES_MAX, hasOneField = shown.every(line => line.title == shown[0].title);
+    const names = isSlim ? shortNames(shown.map(line => hasOneField ? {...line, label: null} : line)) : namesOf(shown);
+    const colors = stateColorsOf(shown.flatMap(({points}) => points.flatMap(point => point.value ?? [])));
+    this.all = namesOf(shown).map((name, at) => ({line: shown[at], name, bands: bandsOf(shown[at]), colors}));
+    this.least = !isSlim ? LANE_HEIGHT
+      : Math.min(Math.max(Math.floor(TALL_LANES_MAX * LANE_HEIGHT / shown.length), SLIM_HEIGHT), SLIM_HEIGHT_MAX);
+    const height = shown.length * this.least;
+    Object.assign(this, {isAlone, isSlim, above: isAlone || !height ? 0 : height + LANES_MARGIN,
+      beside: isSlim ? Math.min(8 + 6 * Math.max(...names.map(name => name.length)), SLIM_NAME_WIDTH_MAX) : 0});
     box.classList.toggle('only-states', isAlone);
-    box.style.setProperty('--lanes', `${height}px`);
-    box.style.setProperty('--above', `${this.above}px`);
+    this.names.classList.toggle('slim', isSlim);
+    for (const [name, size] of Object.entries({lanes: height, above: this.above, beside: this.beside}))
+      box.style.setProperty(`--${name}`, `${size}px`);
     this.names.replaceChildren(...names.map(name => make('div', {}, make('span', {}, name), make('b', {}))));
     this.legend.replaceChildren(...[...colors.keys()].sort().map(text => {
       const swatch = make('i', {});
@@ -70,46 +91,50 @@ class Lanes {
 
   // The times at which a band begins or ends. The arrow keys stop there.
   edges() {
-    return [...new Set(this.all.flatMap(({bands}) => bands.flatMap(({from, to}) => [from, to])))].sort((a, b) => a - b);
+    return [...new Set(this.all.flatMap(({bands}) => bands.flatMap(({time, to}) => [time, to])))].sort((a, b) => a - b);
   }
 
   pitch({bbox}) {
-    return this.isAlone ? Math.min(bbox.height / devicePixelRatio / this.all.length, LANE_HEIGHT_MAX) : LANE_HEIGHT;
+    const most = this.isSlim ? SLIM_HEIGHT_MAX : LANE_HEIGHT_MAX;
+    return this.isAlone ? Math.min(bbox.height / devicePixelRatio / this.all.length, most) : this.least;
   }
 
   draw(plot) {
     const {ctx, bbox} = plot, pitch = this.pitch(plot), pixels = size => Math.round(size * devicePixelRatio);
     this.names.style.setProperty('--pitch', `${pitch}px`);
     ctx.save();
+    const [nameHeight, gap] = this.isSlim ? [0, 1] : [LANE_NAME_HEIGHT, LANE_GAP];
     Object.assign(ctx, {font: `${pixels(11)}px system-ui, sans-serif`, textAlign: 'center', textBaseline: 'middle'});
-    this.all.forEach((lane, at) => drawBands(plot, lane, bbox.top + pixels(at * pitch + LANE_NAME_HEIGHT - this.above),
-      pixels(pitch - LANE_NAME_HEIGHT - LANE_GAP)));
+    this.all.forEach((lane, at) => drawBands(plot, lane, bbox.top + pixels(at * pitch + nameHeight - this.above),
+      pixels(pitch - nameHeight - gap), !this.isSlim));
     ctx.restore();
   }
 
-  // The arrow keys put the cursor exactly on an edge, where a rounding error must not select the band before it.
+  // The state that is painted at the cursor, or those of all stripes there. It is empty in a gap.
   stateAtCursor(plot, {bands}) {
-    const {left} = plot.cursor, time = plot.posToVal(left + 0.01, 'x');
-    const reach = plot.posToVal(left + MARK_WIDTH, 'x') - time;
-    return left < 0 ? undefined
-      : bands.findLast(({from, to}) => from <= time && time <= (from == to ? to + reach : to))?.text;
+    const x = Math.min(Math.round(plot.bbox.left + plot.cursor.left * devicePixelRatio),
+      Math.round(plot.bbox.left + plot.bbox.width) - 1);
+    const found = plot.cursor.left >= 0 && bands.findLast(band => {
+      const [left, right] = extentOfBand(plot, band);
+      return left <= x && x < right;
+    });
+    return bands.filter(band => found && band.time == found.time).map(band => stateLabel(band.value)).sort()
+      .join(', ');
   }
 
-  // Each lane shows its state at the cursor beside its name, as the legend does for a line.
+  // Each tall lane shows its state at the cursor beside its name, as the legend does for a line.
   showStates(plot) {
-    this.all.forEach((lane, at) => {
-      const text = this.stateAtCursor(plot, lane);
-      setText(this.names.children[at].lastChild, text == null ? '' : stateLabel(text));
-    });
+    if (this.isSlim) return;
+    this.all.forEach((lane, at) => setText(this.names.children[at].lastChild, this.stateAtCursor(plot, lane)));
   }
 
   // The content of the tooltip, or undefined in a gap. `top` counts from the top of the plotting area.
   describe(plot, top) {
     const {left} = plot.cursor, lane = this.all[Math.floor((top + this.above) / this.pitch(plot))];
     const text = lane && this.stateAtCursor(plot, lane), time = Math.round(plot.posToVal(left, 'x'));
-    if (text == null) return;
+    if (!text) return;
     const isLong = plot.scales.x.max - plot.scales.x.min > MINUTE;
     return [make('span', {}, (isLong ? localSecond : localTime)(time)), make('div', {}, lane.name),
-      make('b', {}, stateLabel(text))];
+      make('b', {}, text), ...lastReportOf(lane.line, time)];
   }
 }

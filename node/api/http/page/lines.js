@@ -19,15 +19,16 @@ const timeOf = text => Date.parse(text) + +('0.' + (/\.\d{3}(\d+)/.exec(text)?.[
 const gapLimit = distances => Math.min(2.5 * quantile(distances, 0.75), 10 * quantile(distances, 0.5));
 
 // The times and values of a line. A null is a gap: in a window without a value, after a step that PromQL has left out,
-// and where a device has been silent for unusually long. A line that `isHeld` already has its gaps (held.js). For
-// other states, as in PromQL, only their own points can tell whether they are reported on change, and so have none.
-function pointsOf({points, isState, isHeld = isState && !intervalOf(points.slice(-HELD_ROWS))}, step) {
+// and where a device has been silent for unusually long. A state holds until its next point, unless it has no
+// duration.
+function pointsOf({points, isState, noDuration}, step) {
+  const limit = noDuration ? 0 : step ?? (isState ? Infinity : undefined);
   const distances = distancesOf(points.map(point => point.time)), times = [], values = [];
   // Finding the usual distance is slow, and needless for one that is close to the shortest.
   const shortest = distances.reduce((least, distance) => Math.min(least, distance), Infinity);
   points.forEach(({time, value}, at) => {
     const distance = distances[at - 1], near = () => distances.slice(Math.max(0, at - 1 - NEIGHBORS), at + NEIGHBORS);
-    if (distance > (step ?? (isHeld || distance <= 2 * shortest ? Infinity : gapLimit(near().filter(Boolean))))) {
+    if (distance > (limit ?? (distance <= 2 * shortest ? Infinity : gapLimit(near().filter(Boolean))))) {
       // A stepped line is drawn up to its null.
       times.push(time - distance * 0.999);
       values.push(null);
@@ -58,6 +59,12 @@ function labelOfColumn(selection, columns, at, hasBars) {
   return !isPlain ? aliasOf(call, field) : field == 'value' ? '' : field;
 }
 
+function lineOf(name, tags, label, role, points) {
+  const title = [name, label].filter(Boolean).join('.');
+  return {name: [title, ...Object.entries(tags).map(tag => tag.join('='))].join(' ').trim() || 'value', title, label,
+    tags, origin: {name, ...role}, points, bars: points.filter(({min, max}) => min != null && min < max)};
+}
+
 // Windows of the form (min, X, max) are one line for X, with a bar from min to max. The mean of all series keeps three
 // lines. In a sparse result, a null only means that the field was written at other times.
 // A line of texts is a state (states.js). PromQL, which has a `step`, has no texts but NaN and the infinities.
@@ -71,18 +78,20 @@ function linesOf({series, isSparse, step, selection}) {
     const isText = !values.some(row => isPlotted(row[at]));
     if (isText && (step || tagColumns?.includes(column) || !values.some(row => isString(row[at])))) return [];
     const hasBars = hasBarsAt(at), role = roleOf(selection, columns, at);
-    const label = labelOfColumn(selection, columns, at, hasBars), title = [name, label].filter(Boolean).join('.');
     const points = values.filter(row => isSparse || isText ? row[at] != null : row[at] !== undefined).map(row => ({
       time: timeOf(row[0]), value: isText && isString(row[at]) ? row[at] : number(row[at]),
       ...hasBars && {min: number(row[at - 1]), max: number(row[at + 1])},
     })).sort((a, b) => a.time - b.time);
     const isState = isCode(column) || role.call == 'last' && isCode(role.field) ||
       step && isCode(name) || values.every(row => !isNumber(row[at]) || step && (row[at] == 0 || row[at] == 1));
-    const isStepped = isState || role.call == 'last' && hasBars;
-    return {name: [title, ...Object.entries(tags).map(tag => tag.join('='))].join(' ').trim() || 'value', points,
-      title, label, tags, origin: {name, ...role}, isState, isStepped, isText,
-      bars: points.filter(({min, max}) => min != null && min < max)};
+    return {...lineOf(name, tags, labelOfColumn(selection, columns, at, hasBars), role, points), isState, isText,
+      isStepped: isState || role.call == 'last' && hasBars};
   })));
+}
+
+// Raw rows bring their series in the order of their reports, which changes with each refresh.
+function inOrderOfTags(lines) {
+  return lines.map(line => [pairsOf(line.tags), line]).sort(([a], [b]) => compareNames(a, b)).map(([, line]) => line);
 }
 
 // A field may have no line, which a chart of several fields must not hide.

@@ -4,8 +4,7 @@
 // chart would join its line across one, and a tile would show the value before it. A display repeats its queries all
 // day, so InfluxQL gets the markers in the same request, and none of these queries reads far back to look for one.
 //
-// `run(q, span, room)` returns the results of InfluxQL, by default over the span of the view. They may have `room`
-// times as many cells as usual.
+// `run(q, room)` returns the results of InfluxQL. They may have `room` times as many cells as usual.
 
 // A cell of a result in which a marker has ended the value.
 const ENDED = Symbol();
@@ -58,7 +57,7 @@ async function runWithMarkers(run, source, q, selection) {
     : `stale(${field}) AS "#marker ${n}"`);
   const from = outerOf(q).search(/\bFROM\b/i);
   // The added columns at most triple the cells, and must not make a result too large.
-  const [result] = await run(`${q.slice(0, from)}\n, ${added.join(', ')} ${q.slice(from)}`, undefined, 3)
+  const [result] = await run(`${q.slice(0, from)}\n, ${added.join(', ')} ${q.slice(from)}`, 3)
     .catch(unlessRefused) ?? [];
   return result &&
     {...result, series: result.series.map(one => (isWindows ? endWindows : endRows)(one, selection, fields))};
@@ -68,10 +67,10 @@ async function runWithMarkers(run, source, q, selection) {
 
 // For each pair of a field and the clauses that follow it, a result with its values or markers, as [time, value].
 // Unlike a search for the last marker, this stops at the LIMIT of the clauses.
-async function valueRows(run, pairs, room) {
+async function valueRows(run, pairs) {
   const statements = pairs.map(([field, clauses]) =>
     `SELECT ${quote(field)}::field, stale(${quote(field)}) ${clauses}`);
-  const results = await run(statements.join('\n;'), undefined, room).catch(unlessRefused);
+  const results = await run(statements.join('\n;')).catch(unlessRefused);
   if (results?.length != pairs.length || results.some(result => result.isCut)) return;
   // DESC has also reversed the order of the series.
   return results.map(({series, messages}) => ({messages, series: series.reverse().map(({name, tags = {}, values}) =>

@@ -4,6 +4,8 @@
 // sent recently. Otherwise it keeps what it has, but gray and with the reason.
 
 const PANEL_CELLS_MAX = 60000, PANEL_ROWS = 100, PANEL_TIMEOUT_MS = 30000;
+// A chart gives up on its states earlier, so that it can still show its numbers.
+const RUNS_TIMEOUT_MS = 27000;
 
 const widthOf = ({width, kind}) => width ?? (kind == 'value' ? 1 : 2);
 
@@ -14,18 +16,13 @@ async function queryPanel({db, policy, kind, query: q, language = 'influxql'}, s
   const bound = withVariables(q, language, values), selection = selectionOf(bound, language);
   if (kind == 'value' && language != 'influxql')
     return {...await promqlReadings(source, bound, span, PANEL_CELLS_MAX), selection};
-  const run = (q, own = span, room = 1) => execute(source,
-    {q, language: kind == 'chart' && language == 'instant' ? 'promql' : language}, own, room * PANEL_CELLS_MAX, values);
+  if (kind == 'chart') {
+    return within(RUNS_TIMEOUT_MS, signal, runsSignal => chartedResult({...source, runsSignal},
+      {q, language: language == 'instant' ? 'promql' : language}, span, PANEL_CELLS_MAX, values));
+  }
+  const run = (q, room = 1) => execute(source, {q, language}, span, room * PANEL_CELLS_MAX, values);
   if (kind == 'value') return {...await markedReadings(run, source, q, span, selection), selection};
-  if (kind == 'table') return (await run(q))[0];
-  const result = {...await runWithMarkers(run, source, q, selection) ?? (await run(q))[0], selection};
-  if (language == 'influxql') await markTagColumns(source, result, q, 1);
-  result.hasNamePattern = /__name__\s*[=!]~/.test(q);
-  result.lines = linesOf(result);
-  if (language == 'influxql') result.lines = await withHeldLines(run, source, q, span, result);
-  else await breakPromqlLines(source, bound, span, result, PANEL_CELLS_MAX);
-  dropFreeText(result);
-  return result;
+  return (await run(q))[0];
 }
 
 class Panel {
@@ -95,13 +92,12 @@ class Panel {
         this.chart = newChart({label: `Chart of ${title ?? 'a query'}`, zoom: this.zoom, isPanel: true});
         this.body.replaceChildren(this.chart.box);
       }
-      const remark = this.chart.show(items, result, span,
-        {unit, marksOf: lines => limitsOf(this.definition, result, lines)});
-      setText(this.unit, this.chart.axes?.[0]?.unit ?? unit ?? '');
+      const remark = this.chart.show(result, span, {unit, marksOf: lines => limitsOf(this.definition, result, lines)});
+      setText(this.unit, this.chart.axes ? unitHeading(this.chart.axes) : unit ?? '');
       return remark;
     } else if (kind == 'value') {
       const {box, showAges} = tilesOf(items, this.definition, !!range.last,
-        reading => alarmStateOf(this.definition, result, reading));
+        reading => alarmStateOf(this.definition, result, reading), unitOwnerOf(result, items));
       this.showAges = showAges;
       this.body.replaceChildren(box);
       return items.length > READINGS_MAX && `These are the ${READINGS_MAX} oldest of ${items.length} values.`;

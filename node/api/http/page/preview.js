@@ -33,7 +33,7 @@ async function drawPreview(own, source, watched, type) {
   own.chart?.destroy();
   own.chart = lines.length ? newChart({label: `Chart of ${watched.field}`, zoom() {}, isPanel: true}) : undefined;
   put('preview-chart', own.chart?.box ?? '');
-  own.chart?.show(lines, result, span, {marksOf: () => own.marks});
+  own.chart?.show(result, span, {marksOf: () => own.marks});
 }
 
 function previewText({series, no_data: noData, truncated, episodes}, {to}) {

@@ -168,7 +168,8 @@ async function promqlRange(source, q, span, cellsMax) {
   const whole = isSampled ? {...span, to: span.to + step - 1} : span;
   const run = async text => (await promql(source, withInterval(text, step), whole, cellsMax))[0];
   const result = {...await run(q), isSampled}, key = one => JSON.stringify(one.tags);
-  if (!isSampled || !/^\s*last/.test(q) || new Set(result.series.map(key)).size < result.series.length) return result;
+  if (!isSampled || result.isCut || !/^\s*last/.test(q) || new Set(result.series.map(key)).size < result.series.length)
+    return result;
   const [lows, highs] = await Promise.all(['min', 'max'].map(async name =>
     new Map((await run(q.replace('last', name))).series.map(one => [key(one), new Map(one.values)]))));
   for (const one of result.series) {

@@ -34,12 +34,13 @@ function tableOf(series, rowsMax) {
     table(names, first.map(row => row.map(shownCell)), at => first.some(row => isNumber(row[at]))))};
 }
 
-// `chart` gets the lines of the result, if it has any to plot, and returns the elements for them.
-function elementsOf(result, chart) {
-  const notes = result.messages.map(text => make('p', {}, text)), {count, box} = tableOf(result.series, ROWS_SHOWN);
-  const {lines} = result, hasChart = lines.some(({points, bars, noDuration}) =>
-    points.length > 1 || bars.length || points[0]?.to > points[0]?.time || noDuration == NO_DURATION.filtered);
-  if (result.isCut) {
+// `charted` is what the chart of the result draws (charted.js). If that is anything, `chart` returns its elements.
+function elementsOf(result, charted, chart) {
+  const notes = [...new Set([...result.messages, ...charted.messages])].map(text => make('p', {}, text));
+  const {count, box} = tableOf(result.series, ROWS_SHOWN);
+  const hasChart = charted.lines.some(({points, bars, isText}) => points.length > 1 || bars.length ||
+    isText && (points[0].to > points[0].time || result.selection));
+  if (result.isCut && !hasChart) {
     notes.push(make('p', {class: 'error'},
       'The result is too large for the web UI. Narrow the query, download it as CSV, or use millrace query.'));
   }
@@ -47,6 +48,6 @@ function elementsOf(result, chart) {
     notes.push(make('p', {}, 'No rows. ', hasChart ? 'The chart shows the last change before this time range.'
       : result.why ?? 'Check the names and the time range.'));
   }
-  return [...notes, ...hasChart ? chart(lines) : [],
-    ...count ? [box, note(`Rows 1 to ${Math.min(count, ROWS_SHOWN)} of ${count}`)] : []];
+  return [...notes, ...hasChart ? chart() : [], ...!count ? []
+    : [box, note(`Rows 1 to ${Math.min(count, ROWS_SHOWN)} of ${result.isCut ? 'at least ' : ''}${count}`)]];
 }

@@ -1,9 +1,14 @@
 // states.js - texts that are states, such as RUN and STOP: which fields count, their bands, and their colors.
 //
-// A state is a line with `isText`, whose `periods` come from held.js. A band is {from, to, text}.
+// A state is a line with `isText`. Its points are bands, {time, to, value}, which runs.js gives their end `to`. One
+// without an end is a mark. A stripe is a band that has only a part of the lane's height, from `top` to `bottom`.
 
 // A field with more or longer texts holds messages, for which a legend would be useless.
 const STATES_MAX = 20, STATE_LENGTH_MAX = 80;
+// The height of a stripe stands for at least this share of the time, so that a rare state is visible.
+const STRIPE_SHARE_MIN = 0.3;
+// A band is narrow if it lasts for at most this many times the `$interval` of the view, which is its line's `step`.
+const NARROW_STEPS = 8;
 // A green FAULT would mislead, so these words have reserved colors. A color is [hue, saturation, lightness].
 const USUAL_STATES = [['run running on ok up good active execute producing production', [140, 48, 60]],
   ['fault faulted error alarm fail failed failure down bad critical abort aborted', [2, 85, 68]],
@@ -31,7 +36,7 @@ function freeTextReason(lines) {
   }
 }
 
-// Messages keep an empty line until dropFreeText(), so that held.js does not search for them before the range.
+// Messages keep an empty line until dropFreeText(), so that runs.js does not read their runs.
 function markFreeText(lines) {
   for (const own of groupsOf(lines.filter(line => line.isText), line => line.title).values()) {
     const freeText = freeTextReason(own);
@@ -51,15 +56,25 @@ function dropFreeText(result) {
 
 // ---- Bands ----
 
-// A line without periods, as in a result that is cut off, has bands without a duration.
-function bandsOf({points, periods = points}) {
-  const bands = [];
-  for (const {time: from, to = from, value: text} of periods.filter(period => period.value != null)) {
-    const last = bands.at(-1);
-    if (last?.text === text && last.to >= from) last.to = to;
-    else bands.push({from, to, text});
-  }
-  return bands;
+// Stripes for texts that alternate between two times. `shares` has how many `ms` each `value` has lasted.
+function stripesOf(shares, time, to) {
+  const weights = shares.map(({ms}) => Math.max(ms / (to - time), STRIPE_SHARE_MIN));
+  const total = weights.reduce((a, b) => a + b);
+  let edge = 0;
+  return shares.map(({value}, at) => ({time, to, value, top: edge, bottom: edge += weights[at] / total}));
+}
+
+const isFault = text => USUAL_STATES[1].words.includes(text.toLowerCase());
+
+// The bands of a line, in the order of painting. Narrow ones are widened, and then cover others. So they come last,
+// and among them the rare states, and finally the faults.
+function bandsOf({points, step = 0}) {
+  const bands = points.filter(({value}) => value != null).map(point => ({to: point.time, top: 0, bottom: 1, ...point}));
+  const totals = new Map();
+  for (const {time, to, value} of bands) totals.set(value, (totals.get(value) ?? 0) + to - time);
+  const texts = [...totals.keys()].sort((a, b) => isFault(a) - isFault(b) || totals.get(b) - totals.get(a));
+  const rankOf = ({time, to, value}) => to - time > NARROW_STEPS * step ? -1 : texts.indexOf(value);
+  return bands.sort((a, b) => rankOf(a) - rankOf(b));
 }
 
 // ---- Colors ----

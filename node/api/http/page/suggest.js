@@ -1,8 +1,11 @@
 // suggest.js - a first query for what was chosen in the tree, fitted to the newest rows however old or sparse.
 //
-// A choice is {table, fields, tags}, like a selection. selection.js must be able to read each query that is made here.
+// A choice is {table, fields, tags}, like a selection, and may have the `counters` among its fields, whose increase is
+// charted. selection.js must be able to read each query that is made here.
 
 const IN_RANGE = 'time >= $from AND time < $to';
+// How many of the newest rows of each series tell its spacing and its kind of texts.
+const SAMPLE_ROWS = 30;
 
 const preferred = (names, liked) => names.find(name => liked.test(name)) ?? names[0];
 const isClassic = name => /^[a-z_:][\w:]*$/i.test(name);
@@ -62,18 +65,47 @@ function mainField(fields) {
   return preferred(measured, /^(value|usage_user|used_percent)$/) ?? (hasText ? undefined : named(/./)[0]);
 }
 
+// The last message of a log is no state. Unlike states, messages are long, or most of these rows differ.
+function areStates(rows) {
+  const texts = rows.flatMap(row => row.slice(1)).filter(isString);
+  return texts.length > 0 && !texts.some(isLongText) && new Set(texts).size <= SAMPLE_ROWS * 0.4;
+}
+
+// Whether the lines of a field look like a counter, which may restart now and then.
+function isRising(lines) {
+  const steps = lines.flatMap(({points}) => points.flatMap(point => point.value ?? [])
+    .map((value, at, values) => value - values[at - 1]));
+  const rises = steps.filter(step => step > 0).length;
+  return rises > 2 && steps.filter(step => step < 0).length <= rises / 5;
+}
+
+// Buttons that switch the counters of a chart between their readings and their increase. `choose` gets the new choice.
+function counterButtons(choice, lines, choose) {
+  const {counters = []} = choice, linesOfField = field => lines.filter(line => line.origin.field == field);
+  return choice.fields.flatMap(field => {
+    if (counters.includes(field)) {
+      return button(`Chart the readings of ${field}`,
+        () => choose({...choice, counters: counters.filter(other => other != field)}));
+    }
+    return !isRising(linesOfField(field).filter(line => !line.isState)) ? []
+      : button(`Chart the increase of ${field}`, () => choose({...choice, counters: [...counters, field]}));
+  });
+}
+
 // How old a current value may be: three of the usual intervals of its slowest series.
 const staleAfterOf = series =>
   duration(roundTime(Math.max(MINUTE, ...spacingsOf(series).map(spacing => 3 * spacing || 5 * MINUTE))));
 
 // The query that summarizes the fields in each window: for each series if there are few, and otherwise for all.
-function windowsQuery({table, fields, tags}, typeOf, isFew) {
+// States have a lane for each series either way (runs.js).
+function windowsQuery({table, fields, tags, counters}, typeOf, isFew, where = [...conditionsOf(tags), IN_RANGE]) {
   const columns = fields.map(field => {
     if (typeOf(field) == 'string') return [`last(${quote(field)}) AS ${quote(aliasOf('last', field))}`];
+    if (counters?.includes(field)) return [`increase(${quote(field)}) AS ${quote(aliasOf('increase', field))}`];
     const middle = typeOf(field) != 'boolean' && !isCode(field) ? ['mean'] : isFew ? ['last'] : [];
     return ['min', ...middle, 'max'].map(call => `${call}(${quote(field)}) AS ${quote(aliasOf(call, field))}`);
   }).map(calls => calls.join(', '));
-  return `SELECT ${columns.join(',\n  ')}\n${fromClause(table, [...conditionsOf(tags), IN_RANGE])}\n` +
+  return `SELECT ${columns.join(',\n  ')}\n${fromClause(table, where)}\n` +
     `GROUP BY time($interval)${isFew ? ', *' : ''} fill(none)`;
 }
 
@@ -92,13 +124,13 @@ async function suggestion(source, choice, language) {
   // A state begins with its row, so the newest one would have no width in a range that ends there.
   if (hasText && range?.to) range.to = Math.min(range.to + Math.round((range.to - range.from) / 10), TIME_MAX);
   const [{series}] = await influxql(source,
-    `SELECT ${columns} ${from()} GROUP BY * ORDER BY time DESC LIMIT 30 SLIMIT ${LINES_MAX + 1}`);
+    `SELECT ${columns} ${from()} GROUP BY * ORDER BY time DESC LIMIT ${SAMPLE_ROWS} SLIMIT ${LINES_MAX + 1}`);
   const title = [[table], fields.filter(field => field != 'value'), ...choice.tags.values()]
     .map(names => names.join(', ')).filter(Boolean).join(' · ').slice(0, 100);
   const isFew = series.length <= LINES_MAX;
-  const hasStates = fields.length > 0 && isFew && series.some(({values}) => areStates(values));
-  const panel = {title, stale_after: staleAfterOf(series),
-    kind: hasStates || fields.some(field => typeOf(field) != 'string') ? 'chart' : 'table'};
+  const isCharted = fields.some(field => typeOf(field) != 'string') ||
+    fields.length > 0 && series.some(({values}) => areStates(values));
+  const panel = {title, stale_after: staleAfterOf(series), kind: isCharted ? 'chart' : 'table'};
   if (language != 'influxql' && fields.length) {
     // rate() drops the names, by which several fields differ.
     const isCounter = fields.length == 1 && /_total$/.test(fields[0] == 'value' ? table : fields[0]);
@@ -112,6 +144,6 @@ async function suggestion(source, choice, language) {
   const windows = windowsQuery({...choice, fields}, typeOf, isFew);
   const newest = !fields.length ? `${rows} LIMIT 1`
     : `SELECT ${fields.map(field => `last(${quote(field)})`).join(', ')} ${from('time < $to')} GROUP BY *`;
-  return {range, q: hasText || count < 10 ? rows : windows, rows, panel: {...panel,
-    queries: {chart: hasText && !hasStates ? rows : windows, value: newest, table: `${rows} LIMIT 100`}}};
+  return {range, q: isCharted && (count >= 10 || choice.counters?.length) ? windows : rows, rows, panel: {...panel,
+    queries: {chart: isCharted ? windows : rows, value: newest, table: `${rows} LIMIT 100`}}};
 }

@@ -12,15 +12,18 @@ let chosen = choiceIn();
 // The part of a selection that names fields and tags of this database. It is undefined if the table is not known.
 async function choiceOfSelection(selection) {
   if (!selection) return;
-  const {metric, where, tz} = selection;
+  const {metric, where, tz, columns = []} = selection;
   const candidates = !metric ? [selection.table]
     : [...tables.filter(table => metric == table || metric.startsWith(table + '_')), chosen.table];
   for (const table of candidates.filter(Boolean)) {
     const [all, tags] = await Promise.all([fieldsOf(table), tagsOf(table)]), names = all.map(([name]) => name);
     const fields = metric ? names.filter(name => metricsOf(table, name).includes(metric)).slice(0, 1)
       : selection.fields.filter(name => names.includes(name));
-    if (fields.length || names.length && !metric && !selection.fields.length)
-      return {table, fields, where, tz, tags: new Map([...selection.tags].filter(([tag]) => tags.includes(tag)))};
+    const counters = fields.filter(name => columns.some(role => role.field == name && role.call == 'increase'));
+    if (fields.length || names.length && !metric && !selection.fields.length) {
+      return {table, fields, counters, where, tz,
+        tags: new Map([...selection.tags].filter(([tag]) => tags.includes(tag)))};
+    }
   }
 }
 
@@ -30,14 +33,14 @@ const isTicked = ({table, field, tag, value}) =>
 
 // A tag value keeps the fields that are shown.
 const choiceOfClick = ({table, field, tag, value}) => !tag ? {...choiceIn(table), fields: [field]}
-  : {table, fields: table == chosen.table ? chosen.fields : [], tags: new Map([[tag, [value]]])};
+  : {...table == chosen.table ? chosen : choiceIn(table), tags: new Map([[tag, [value]]])};
 
 function choiceOfTick({table, field, tag, value}) {
-  const {fields, tags} = table == chosen.table ? chosen : choiceIn(table);
+  const {fields, counters, tags} = table == chosen.table ? chosen : choiceIn(table);
   const toggled = (names, name) => names.includes(name) ? names.filter(other => other != name) : [...names, name];
-  if (!tag) return {table, fields: toggled(fields, field), tags};
+  if (!tag) return {table, fields: toggled(fields, field), counters, tags};
   const changed = new Map(tags).set(tag, toggled(tags.get(tag) ?? [], value));
-  return {table, fields, tags: new Map([...changed].filter(([, values]) => values.length))};
+  return {table, fields, counters, tags: new Map([...changed].filter(([, values]) => values.length))};
 }
 
 function showChosen(choice) {

@@ -38,8 +38,9 @@ function scaled(value, {isPrefixed}, digitsMin, resolution) {
 }
 
 const withUnit = ([figure, prefix], unit) => unit ? `${figure} ${prefix}${unit}` : figure + prefix;
-// The heading of a panel has its unit, so an axis and a legend repeat it only to attach a prefix.
-const axisText = (parts, {unit, isPrefixed}) => withUnit(parts, isPrefixed ? unit : '');
+// The heading of a panel has its unit, so an axis and a legend repeat it only to attach a prefix, or to tell its line
+// from others on the same axis.
+const axisText = (parts, {unit, isPrefixed}, own = unit) => withUnit(parts, isPrefixed || !unit ? own : '');
 
 // Returns [figure, prefix] for a current value. It has no line that could tell a counter, an ID or a meter from a size,
 // so its unit decides. One that rounds to zero has no sign.

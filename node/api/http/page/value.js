@@ -156,7 +156,8 @@ function figureOf(value, unit, decimals) {
 
 // The elements of the readings, and a function that brings their ages and alarms up to date. In a fixed range, they
 // have times, and no alarms. `alarmOf` returns {kind, text} for a reading whose alarms have something to report.
-function tilesOf(all, {unit = '', decimals, stale_after: staleAfter = STALE_AFTER}, isLive, alarmOf) {
+// `ownsUnit` tells the readings that have the unit.
+function tilesOf(all, {unit = '', decimals, stale_after: staleAfter = STALE_AFTER}, isLive, alarmOf, ownsUnit) {
   // If some must be left out, the oldest stay, so that no silent device is hidden.
   const readings = (all.length <= READINGS_MAX ? all
     : all.toSorted((a, b) => (a.time || 0) - (b.time || 0)).slice(0, READINGS_MAX))
@@ -165,7 +166,7 @@ function tilesOf(all, {unit = '', decimals, stale_after: staleAfter = STALE_AFTE
   const tiles = readings.map(({value}, at) => make('div', {class: 'tile'},
     make('span', {class: 'name'}, readings.length > 1 ? names[at] : ''),
     make('div', {}, ...value === ENDED ? [make('data', {class: 'plain'}, 'unknown')]
-      : figureOf(value, unit, decimals)),
+      : figureOf(value, unit && ownsUnit(readings[at]) ? unit : '', decimals)),
     make('b', {class: 'alarm'}), make('span', {class: 'age'})));
   const showAges = () => readings.forEach((reading, at) => {
     const {time, value} = reading, [, , flag, ageBox] = tiles[at].children, alarm = isLive && alarmOf(reading);
