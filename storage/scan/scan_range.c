@@ -503,17 +503,17 @@ static enum err list(struct evaluation *own, const struct snapshot *snapshot, ui
 static enum err list_newest(struct evaluation *own, const struct snapshot *snapshot,
                             const struct query *query, const struct scan_limits *limits)
 {
-    enum { NEWEST_MAX = 4096, SERIES_A_VALUE = 16, SERIES_MIN = 8 * NEWEST_MAX };
+    enum { NEWEST_MAX = 4096, SERIES_A_VALUE = 16, NEWEST_SHARE = 8 };
     const struct catalog_view *view = snapshot->series;
     uint32_t count = view->series, values = 0;
     struct query newest = *query;
     enum err err;
 
-    if (query->range.list != QUERY_VALUES || query->where_count > 0 || count < SERIES_MIN)
+    if (query->range.list != QUERY_VALUES || query->where_count > 0 || count < NEWEST_MAX)
         return ERR_END;
     newest.about = QUERY_VALUES;
     newest.fields[0] = query->group_by[0];
-    newest.limit = NEWEST_MAX / SERIES_A_VALUE;
+    newest.limit = min_u32(NEWEST_MAX, count / NEWEST_SHARE) / SERIES_A_VALUE;
     err = scan_labels_count(snapshot, &newest, NULL, limits, &values);
     if (err != ERR_OK || values == 0 || values > newest.limit)
         return err != ERR_OK || values == 0 ? err : ERR_END;

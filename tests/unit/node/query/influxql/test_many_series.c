@@ -195,7 +195,7 @@ Test(many_series, the_newest_series_suffice_only_if_they_have_all_values)
     struct bytes lines = {0};
 
     bytes_put_text(&lines, "t,a=0,b=old,c=0 v=1 1\nt,a=0,b=0,c=late v=1 9000000000\n");
-    for (unsigned i = 0; i < 33000; i++) {
+    for (unsigned i = 0; i < 5000; i++) {
         char line[64];
 
         (void)snprintf(line, sizeof line, "t,a=%u,b=0,c=0,id=%u v=1 1\n", i % 2, i);
