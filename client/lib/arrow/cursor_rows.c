@@ -15,8 +15,10 @@
 
 #include "client/lib/arrow/cursor_result.h"
 #include "client/lib/result.h"
+#include "storage/base/integers.h"
 
 enum { PART_CELLS = 65536, PART_TEXT_BYTES = 1 << 20 }; /* A part ends at either size. */
+enum { FIRST_ROWS = 16 }; /* A part has room for so many rows at first, and then grows. */
 
 struct row_cell {
     unsigned type;  /* An enum field_type, or 0 for null. */
@@ -33,6 +35,8 @@ struct cursor_rows {
     size_t tags_size;
     bool has_row; /* The cells are a whole row that the part does not have yet. */
     struct millrace_result part;
+    uint32_t part_rows_max;
+    uint32_t order_capacity; /* That of part.rows. */
     size_t part_text_size;
 };
 
@@ -70,8 +74,10 @@ static enum field_type type_of_kind(unsigned kind)
 static enum err make_part(struct cursor_rows *rows)
 {
     struct millrace_result *part = &rows->part;
-    uint32_t count = rows->shape.count, capacity = PART_CELLS / (count + 1);
+    uint32_t count = rows->shape.count, capacity;
 
+    rows->part_rows_max = PART_CELLS / (count + 1);
+    rows->order_capacity = capacity = min_u32(rows->part_rows_max, FIRST_ROWS);
     rows->cells = calloc(count + 1, sizeof *rows->cells);
     part->columns.columns = calloc(count + 1, sizeof *part->columns.columns);
     part->order = malloc((count + 1) * sizeof *part->order);
@@ -116,14 +122,17 @@ static bool fits_part(const struct cursor_rows *rows)
         if (cell->type != 0 && cell->is_typed && cell->type != part->columns[i].type)
             return false;
     }
-    return part->rows < part->capacity && rows->part_text_size < PART_TEXT_BYTES;
+    return part->rows < rows->part_rows_max && rows->part_text_size < PART_TEXT_BYTES;
 }
 
 static enum err add_row(struct cursor_rows *rows)
 {
     struct columns *part = &rows->part.columns;
-    enum err err = columns_row(part);
+    enum err err;
 
+    if (!ARRAY_RESERVE(rows->part.rows, rows->order_capacity, rows->part.row_count + 1))
+        return no_part_memory();
+    err = columns_row(part);
     for (uint32_t i = 0; i < part->count && err == ERR_OK; i++) {
         struct row_cell *cell = &rows->cells[i];
 
