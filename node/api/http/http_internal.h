@@ -293,7 +293,7 @@ struct http_conn {
     uint64_t note_ms;        /* From when on the handler `writes` is called again. */
     uint64_t report_ms;      /* From when on a delivery is reported again; 0: none was. */
     struct in6_addr address; /* Of the client. The socket forgets it after a reset. */
-    struct http_streak streak;
+    struct http_streak queries, writes;
     struct writer_timing writer;
     struct http_request request;
     struct http_write write;

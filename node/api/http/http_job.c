@@ -149,7 +149,6 @@ static void pump(void *ctx)
     } else if (own->streams || !piece.last) {
         stream(conn, &piece);
     } else {
-        http_move_count_query(&conn->streak);
         http_answer(conn, &(struct http_answer){.status = HTTP_STATUS_OK,
                                                 .type = own->reply.type,
                                                 .headers = own->reply.headers,

@@ -5,7 +5,10 @@
 #include "client/common/net/conn_move.h"
 #include "node/api/http/http_internal.h"
 
-enum { LONE_QUERIES = 16 }; /* After so many in a row, a connection moves. */
+enum {
+    STREAK_LENGTH = 16, /* After so many requests, a connection moves. */
+    SMALL_BODY_BYTES = 4096,
+};
 
 /* What a connection keeps between two requests. Its timing as a writer is learned again. */
 struct http_move {
@@ -16,14 +19,27 @@ struct http_move {
     uint64_t report_ms;
 };
 
-static _Atomic uint32_t query_count; /* Of all workers. It orders no other memory. */
+/* Of all workers. They order no other memory. */
+static _Atomic uint32_t query_count, write_count;
 
-void http_move_count_query(struct http_streak *streak)
+/* Count the request, and return the length of its streak. Queries and writes have one each, so
+ * that a script which reads a site counts as alone while devices write to it. */
+static uint32_t extend_streak(struct http_conn *conn)
 {
-    uint32_t before = atomic_fetch_add_explicit(&query_count, 1, memory_order_relaxed);
+    const struct http_request *request = &conn->request;
+    bool is_query = request->query.job.task != NULL;
+    struct http_streak *streak = is_query ? &conn->queries : &conn->writes;
+    uint32_t before;
 
+    if (!is_query && !request->has_stored)
+        return 0;
+    before =
+        atomic_fetch_add_explicit(is_query ? &query_count : &write_count, 1, memory_order_relaxed);
     streak->length = before == streak->end ? streak->length + 1 : 1;
     streak->end = before + 1;
+    if (request->query.job.streams || request->body_size > SMALL_BODY_BYTES)
+        streak->length = 0;
+    return streak->length;
 }
 
 bool http_move_if_due(struct http_conn *conn)
@@ -31,7 +47,7 @@ bool http_move_if_due(struct http_conn *conn)
     const struct http_handlers *handlers = &conn->server->handlers;
     struct http_move *move;
 
-    if (conn->streak.length < LONE_QUERIES || handlers->move == NULL || conn->server->draining ||
+    if (extend_streak(conn) < STREAK_LENGTH || handlers->move == NULL || conn->server->draining ||
         conn->input.size > 0)
         return false;
     move = malloc(sizeof *move);

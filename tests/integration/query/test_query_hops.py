@@ -173,23 +173,27 @@ def bytes_read_by_worker_1(node):
     return int((task / "io").read_text().split()[1])
 
 
-def is_on_worker_1(node, connection):
-    """Send a long query, and see who reads it."""
-    before = bytes_read_by_worker_1(node)
-    connection.request("POST", "/query?db=d", f"q=SELECT+last(v)+FROM+t&padding={'x' * 8000}",
-                       {"Content-Type": "application/x-www-form-urlencoded"})
-    assert json.load(connection.getresponse())["results"][0]["series"][0]["values"][0][1] == 1.5
+def is_on_worker_1(node, connection, kind):
+    """Send a request with a long header, and see who reads it."""
+    before, padding = bytes_read_by_worker_1(node), {"X-Padding": "x" * 8000}
+    if kind == "query":
+        connection.request("GET", "/query?db=d&q=SELECT+last(v)+FROM+t", headers=padding)
+        assert json.load(connection.getresponse())["results"][0]["series"][0]["values"][0][1] == 1.5
+    else:
+        connection.request("POST", "/write?db=d&precision=s", "t v=1.5 1\n" * (1 if kind == "write" else 500), padding)
+        response = connection.getresponse()
+        assert (response.status, response.read()) == (204, b"")
     return bytes_read_by_worker_1(node) - before > 8000
 
 
-@pytest.mark.parametrize("certificate", [None, "client"])
-def test_only_a_lone_reader_moves_to_the_worker_of_the_shards(make_cluster, tmp_path, certificate):
+@pytest.mark.parametrize("kind, certificate", [("query", "client"), ("write", None)])
+def test_only_a_lone_client_moves_to_the_worker_of_the_shards(make_cluster, tmp_path, kind, certificate):
     def connect_to_worker_1():
         while True:
             connection = resources.enter_context(contextlib.closing(
                 http.client.HTTPSConnection("127.0.0.1", node.http, timeout=TIMEOUT, context=pki.context(certificate))
                 if certificate else http.client.HTTPConnection("127.0.0.1", node.http, timeout=TIMEOUT)))
-            if is_on_worker_1(node, connection):
+            if is_on_worker_1(node, connection, kind):
                 return connection
 
     site, pki = make_cluster(nodes=1), Pki(tmp_path / "pki")
@@ -201,11 +205,10 @@ def test_only_a_lone_reader_moves_to_the_worker_of_the_shards(make_cluster, tmp_
     node.write("/write?db=d", "t v=1.5 0")
     with contextlib.ExitStack() as resources:
         one, other = connect_to_worker_1(), connect_to_worker_1()
-        assert all(is_on_worker_1(node, connection) for connection in [one, other] * 20)
-        assert [is_on_worker_1(node, one) for _ in range(20)] == [True] * 16 + [False] * 4
-        one.request("POST", "/write?db=d", "t v=2.5 1700000000000000000")
-        assert one.getresponse().status == 204
-        assert last_column(node, "d", "SELECT last(v) FROM t") == [2.5]
+        assert all(is_on_worker_1(node, connection, kind) for connection in [one, other] * 20)
+        assert all(is_on_worker_1(node, other, "large write") for _ in range(20))
+        assert [is_on_worker_1(node, one, kind) for _ in range(20)] == [True] * 16 + [False] * 4
+        assert not is_on_worker_1(node, one, "query") and not is_on_worker_1(node, one, "write")
         assert node.stop() == 0
 
 
