@@ -154,6 +154,7 @@ MILLRACE_API enum millrace_code millrace_close(struct millrace *m);
 /** The line that explains the last failed call on `m` or its cursors and feeds, until the next one.
  * NULL: this thread's last call, of any header and with or without a client, until its next. */
 MILLRACE_API const char *millrace_last_error(const struct millrace *m);
+MILLRACE_API void millrace_free(void *memory); /* free(), for languages that lack it. */
 /** "ok", "not leader", ... Static. */
 MILLRACE_API const char *millrace_code_name(enum millrace_code code);
 /** Of the library, as "MAJOR.MINOR.PATCH". Static. */
@@ -287,8 +288,8 @@ MILLRACE_API int millrace_result_get(const struct millrace_result *result, size_
 /** Consistency "any": the answer is at most so old; UINT64_MAX: of any age. 0 otherwise. */
 MILLRACE_API uint64_t millrace_result_stale_ms(const struct millrace_result *result);
 
-/** Status as JSON; free() it. all = 0: some node's own; 1: {"nodes": [each one's that answers],
- * "unreachable": [server ids]}. */
+/** Status as JSON, for millrace_free(). all = 0: some node's own; 1: {"nodes": [each one's that
+ * answers], "unreachable": [server ids]}. */
 MILLRACE_API enum millrace_code millrace_status(struct millrace *m, int all, char **ret_json);
 
 /* ---- Databases ----------------------------------------------------------------------------- */
@@ -315,8 +316,8 @@ MILLRACE_API enum millrace_code millrace_database_alter(struct millrace *m, cons
 /** All its rows go, and writes to it are refused until it is created again. "DATABASE/POLICY" drops
  * one retention policy. MILLRACE_NOT_FOUND; MILLRACE_INVALID: drop its default policy first. */
 MILLRACE_API enum millrace_code millrace_database_drop(struct millrace *m, const char *name);
-/** All databases, and as "DATABASE/POLICY" their policies other than the default. free() the array,
- * which the names are in. */
+/** All databases, and as "DATABASE/POLICY" their policies other than the default. The names are in
+ * the array, which is for millrace_free(). */
 MILLRACE_API enum millrace_code
 millrace_databases(struct millrace *m, struct millrace_database **ret_databases, size_t *ret_count);
 
@@ -339,9 +340,8 @@ MILLRACE_API enum millrace_code millrace_confirm_clock(struct millrace *m);
 
 /* ---- Files --------------------------------------------------------------------------------- */
 
-/** Have every node of the site verify its files now. *ret_json, which is the caller's to free(): a
- * list of {"server", "complete_at"}: a node is through when "passes" in its status is at least
- * that; 0: it did not answer. */
+/** Have every node verify its files now. *ret_json, for millrace_free(), lists {"server",
+ * "complete_at"}: a node is done when "passes" in its status reaches that; 0: it did not answer. */
 MILLRACE_API enum millrace_code millrace_scrub(struct millrace *m, char **ret_json);
 
 /* ---- Deleting ------------------------------------------------------------------------------ */

@@ -127,7 +127,7 @@ struct millrace_position {
 };
 
 /** List the named positions of the client's database, sorted by name. The array and the names are
- * one allocation, which the caller must free(). */
+ * one allocation, which the caller must pass to millrace_free(). */
 MILLRACE_API enum millrace_code millrace_changes_list(struct millrace *m,
                                                       struct millrace_position **ret_positions,
                                                       size_t *ret_count);

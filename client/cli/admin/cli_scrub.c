@@ -186,7 +186,7 @@ static int run(const struct millrace_options *connect, bool wait)
         json_decref(begun);
     }
     cli_progress_stop();
-    free(text);
+    millrace_free(text);
     millrace_close(m);
     return code;
 }
