@@ -12,10 +12,11 @@ ExternalProject_Add(millrace_library
     PREFIX ${PROJECT_BINARY_DIR}/steps
     SOURCE_DIR ${PROJECT_SOURCE_DIR}
     BINARY_DIR ${PROJECT_BINARY_DIR}/library
-    CMAKE_ARGS -DLIBRARY_ONLY=ON -DBUILD_TESTING=OFF
+    CMAKE_ARGS -DLIBRARY_ONLY=ON
         -DCMAKE_BUILD_TYPE=$<IF:$<BOOL:$<CONFIG>>,$<CONFIG>,RelWithDebInfo>
         -DCMAKE_C_COMPILER=${CMAKE_C_COMPILER} -DCMAKE_TOOLCHAIN_FILE=${CMAKE_TOOLCHAIN_FILE}
     BUILD_COMMAND ${CMAKE_COMMAND} --build <BINARY_DIR> --target millrace_static
+    BUILD_ALWAYS ON # Only that build can tell whether another GIT_TAG has changed the source.
     BUILD_BYPRODUCTS ${library}
     INSTALL_COMMAND "")
 

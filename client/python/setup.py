@@ -3,7 +3,8 @@
 Where the module cannot be built, the result is the pure wheel, which uses HTTP. MILLRACE_WHEEL=pure or
 MILLRACE_WHEEL=native leaves no choice.
 
-CMake builds the library first, unless $MILLRACE_LIBRARY names a libmillrace.a of the same sources.
+CMake builds the library first, unless $MILLRACE_LIBRARY names a libmillrace.a of the same sources. With
+$MILLRACE_RELEASE, the version has no commit.
 """
 import os
 import pathlib
@@ -63,6 +64,16 @@ def build_library(folder):
     return f"{folder}/lib/libmillrace.a"
 
 
+def version():
+    """pip keeps what is installed if the version is the same, so that of a clone also names its commit."""
+    release = re.findall(r"project\(millrace VERSION (\S+)", (ROOT / "CMakeLists.txt").read_text("utf-8"))[0]
+    if "MILLRACE_RELEASE" in os.environ or not (ROOT / ".git").exists() or not shutil.which("git"):
+        return release
+    head = subprocess.run(["git", "-C", ROOT, "rev-parse", "--short=12", "HEAD"], capture_output=True, text=True,
+                          check=False)
+    return f"{release}+g{head.stdout.strip()}" if head.returncode == 0 else release
+
+
 class BuildWithLibrary(build_ext):
     def build_extension(self, ext):
         ext.extra_link_args = [*subprocess.check_output(["pkg-config", "--libs", *LIBRARIES], text=True).split(),
@@ -79,5 +90,4 @@ NATIVE = dict(
     cmdclass={"build_ext": BuildWithLibrary},
     options={"bdist_wheel": {"py_limited_api": "cp311"}})
 
-setup(version=re.findall(r"project\(millrace VERSION (\S+)", (ROOT / "CMakeLists.txt").read_text("utf-8"))[0],
-      **(NATIVE if is_native() else {}))
+setup(version=version(), **(NATIVE if is_native() else {}))

@@ -12,6 +12,7 @@ import pytest
 
 from harness import ROOT, output_of
 from harness.python_package import ARROW_PYTHON, run_tests
+from harness.upgrade_in_place import VERSION, clone_with_a_fix
 from .tools import download, locked, require
 
 pytestmark = pytest.mark.sweep
@@ -38,10 +39,15 @@ def test_git_url_without_a_compiler(tmp_path):
               PYTHONPATH=str(tmp_path / "git"))
 
 
-def test_git_url_in_a_virtual_environment(tmp_path):
+def test_git_url_in_a_virtual_environment_follows_the_commit(tmp_path):
+    """The first installation is the pure wheel, which saves a build of the library."""
     python = tmp_path / "venv/bin/python"
     output_of(sys.executable, "-m", "venv", "--system-site-packages", "--without-pip", tmp_path / "venv")
-    pip("install", GIT_URL, python=python, MILLRACE_WHEEL="native")
+    commits = clone_with_a_fix(tmp_path / "clone")
+    for commit, wheel, version in zip(commits, ("pure", "native"), (VERSION, "fixed")):
+        pip("install", f"git+file://{tmp_path}/clone@{commit}#subdirectory=client/python", python=python,
+            MILLRACE_WHEEL=wheel)
+        assert output_of(python, "-Ic", "import millrace; print(millrace.__version__)") == f"{version}\n"
     run_tests(python, tmp_path, "test_package.py", PYTHONPATH="")
 
 
@@ -49,7 +55,7 @@ def test_pure_wheel(tmp_path):
     require("arrow", ARROW_PYTHON)
     with locked("wheel"):  # setuptools builds in the source folder.
         output_of(ROOT / "client/python/build_wheel.sh", tmp_path)
-    wheel, = tmp_path.glob("millrace-*-py3-none-any.whl")
+    wheel = tmp_path / f"millrace-{VERSION}-py3-none-any.whl"
     pip("install", "--target", tmp_path / "pure", wheel)
     run_tests(ARROW_PYTHON, tmp_path, "test_package.py", "test_http.py", "test_arrow_libraries.py",
               PYTHONPATH=str(tmp_path / "pure"))

@@ -10,8 +10,8 @@ from collections.abc import Iterator
 import pytest
 
 from harness import ROOT, output_of
+from harness.upgrade_in_place import EARLIER, PRINT_VERSION, VERSION, make_earlier
 
-VERSION = re.findall(r"project\(millrace VERSION (\S+)", (ROOT / "CMakeLists.txt").read_text())[0]
 NAMES = ("millrace", "millrace-gateway", "millrace-loadgen", "libmillrace0", "libmillrace-dev", "python3-millrace")
 ENVIRONMENT = {"PATH": "/usr/sbin:/usr/bin", "DEBIAN_FRONTEND": "noninteractive"}
 
@@ -141,6 +141,25 @@ def test_upgrade_neither_changes_nor_makes_certificates(tree: pathlib.Path) -> N
     assert inside(tree, show) == inside(tree, INSTALL + show)
     inside(tree, "rm -r /etc/millrace/tls\n" + INSTALL)
     assert not (tree / "etc/millrace/tls").exists()
+
+
+def test_upgrade_reaches_the_programs_that_use_the_library(tree: pathlib.Path) -> None:
+    """tests/fleet upgrades running nodes and gateways."""
+    names = "libmillrace0", "libmillrace-dev", "python3-millrace"
+    for name in names:
+        unpacked = tree / "earlier" / name
+        unpacked.mkdir(parents=True)
+        output_of("dpkg-deb", "--raw-extract", *tree.glob(f"packages/{name}_*.deb"), unpacked)
+        make_earlier(unpacked)
+        control = unpacked / "DEBIAN/control"
+        control.write_text(control.read_text().replace(VERSION, EARLIER))
+        output_of("dpkg-deb", "-Znone", "--build", unpacked, unpacked.parent)
+    (tree / "version.c").write_text(PRINT_VERSION)
+    show = "./version; python3 -c 'import millrace; print(millrace.__version__)'"
+    inside(tree, "dpkg --install /earlier/*.deb; gcc -o version version.c $(pkgconf --cflags --libs millrace)")
+    assert inside(tree, show).split() == [EARLIER] * 2
+    packages = " ".join(f"/packages/{name}_*.deb" for name in names)
+    assert inside(tree, f"apt-get -y install {packages} >&2; {show}").split() == [VERSION] * 2
 
 
 def test_first_install_keeps_a_key_that_is_there(tree: pathlib.Path) -> None:

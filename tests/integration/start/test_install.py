@@ -2,11 +2,13 @@
 import os
 import re
 import shutil
+import subprocess
 
 import pytest
 
 from harness import BIN, ROOT, cannot_run, output_of, run
 from harness.tls import Pki
+from harness.upgrade_in_place import EARLIER, PRINT_VERSION, VERSION, clone_with_a_fix, make_earlier
 
 BUILD = BIN.resolve().parent
 
@@ -51,6 +53,26 @@ def test_the_example_of_the_gateway_is_valid(prefix):
     output_of(prefix / "bin/millrace-gateway", "--config", config, "--check")
 
 
+def test_installing_again_upgrades_programs_and_library_and_keeps_the_settings(tmp_path):
+    prefix, program = tmp_path / "prefix", tmp_path / "version"
+    output_of("cmake", "--install", BUILD, "--prefix", prefix)
+    make_earlier(prefix)
+    library, = prefix.rglob("libmillrace.so")
+    program.with_suffix(".c").write_text(PRINT_VERSION)
+    output_of("cc", "-o", program, program.with_suffix(".c"), f"-I{prefix}/include", library,
+              f"-Wl,-rpath,{library.parent}")
+    config = prefix / "etc/millrace/millraced.yaml"
+    config.write_text("workers: 3\n")
+
+    def versions():
+        return {output_of(program).strip(),
+                *(output_of(path, "--version").split()[1] for path in prefix.glob("bin/millrace*"))}
+
+    assert versions() == {EARLIER}
+    output_of("cmake", "--install", BUILD, "--prefix", prefix)
+    assert versions() == {VERSION} and config.read_text() == "workers: 3\n"
+
+
 def test_completion_knows_commands_and_options(prefix):
     def complete(*words):
         script = """. "$0"; COMP_WORDS=("$@"); COMP_CWORD=$(($# - 1)); _millrace
@@ -79,7 +101,7 @@ def build_project(folder, how, *options):
     shutil.copy(ROOT / "docs/example.c", folder / "pump.c")
     (folder / "CMakeLists.txt").write_text(CMAKE.format(how=how))
     output_of("cmake", "-G", "Ninja", "-S", folder, "-B", folder / "build", *options)
-    output_of("cmake", "--build", folder / "build")
+    return output_of("cmake", "--build", folder / "build", stderr=subprocess.STDOUT)
 
 
 def test_project_finds_the_library_by_an_older_version(prefix, tmp_path, make_cluster):
@@ -99,15 +121,26 @@ def test_pkg_config_names_all_that_the_static_library_needs(prefix, tmp_path):
     assert "libmillrace" not in output_of("readelf", "--dynamic", tmp_path / "pump")
 
 
-def test_project_fetches_the_library_from_git(tmp_path):
+def test_project_fetches_the_library_from_git_and_follows_its_tag(tmp_path):
     """Alone: a target of the same name as one of ours, and none of the daemon's libraries."""
     if not (ROOT / ".git").exists():
         cannot_run("this is a source archive, not a git repository")
-    build_project(tmp_path / "pump", f"""
+    first, fixed = clone_with_a_fix(tmp_path / "millrace")
+    (tmp_path / "version.c").write_text(PRINT_VERSION)
+    said = build_project(tmp_path / "pump", f"""
         add_library(base INTERFACE)
         include(FetchContent)
-        FetchContent_Declare(millrace GIT_REPOSITORY file://{ROOT} GIT_TAG HEAD)
-        FetchContent_MakeAvailable(millrace)""", "-DCMAKE_BUILD_TYPE=Debug")
+        FetchContent_Declare(millrace GIT_REPOSITORY {tmp_path}/millrace GIT_TAG {first})
+        FetchContent_MakeAvailable(millrace)
+        add_executable(version ../version.c)
+        target_link_libraries(version PRIVATE millrace::millrace)""", "-DCMAKE_BUILD_TYPE=Debug")
+    assert "CMake Warning" not in said
     assert not list((tmp_path / "pump/build").rglob("*raft*.o"))
     failed = run(tmp_path / "pump/build/pump", "127.0.0.1:1")
     assert failed.returncode == 1 and "127.0.0.1:1" in failed.stderr
+    assert output_of(tmp_path / "pump/build/version") == f"{VERSION}\n"
+
+    project = tmp_path / "pump/CMakeLists.txt"
+    project.write_text(project.read_text().replace(first, fixed))
+    output_of("cmake", "--build", tmp_path / "pump/build")
+    assert output_of(tmp_path / "pump/build/version") == "fixed\n"

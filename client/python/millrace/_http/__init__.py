@@ -45,7 +45,7 @@ class Client:
 
 def version() -> str:
     try:
-        return importlib.metadata.version("millrace")
+        return importlib.metadata.version("millrace").partition("+")[0]  # Without the commit.
     except importlib.metadata.PackageNotFoundError:  # The folder was copied, not installed.
         return "unknown"
 
