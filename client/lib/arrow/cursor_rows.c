@@ -18,7 +18,7 @@
 #include "storage/base/integers.h"
 
 enum { PART_CELLS = 65536, PART_TEXT_BYTES = 1 << 20 }; /* A part ends at either size. */
-enum { FIRST_ROWS = 16 }; /* A part has room for so many rows at first, and then grows. */
+enum { FIRST_ROWS = 16 }; /* The first capacity of a part, which grows with its rows. */
 
 struct row_cell {
     unsigned type;  /* An enum field_type, or 0 for null. */
