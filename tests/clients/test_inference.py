@@ -118,6 +118,7 @@ def test_replaced_model_scores_the_next_rows_and_raises_the_alarm(plant):
         plant.check_scores()
 
         assert not active(node, "PumpAnomaly")
-        plant.write("pump,id=hot temp=60,vibration=1")
-        alert, = wait_until(lambda: active(node, "PumpAnomaly"), plant.errors.read_text)
-        assert alert["labels"]["id"] == "hot"
+        # As float32, the wild values are infinities, whose sum is NaN.
+        plant.write("pump,id=hot temp=60,vibration=1\npump,id=wild temp=1e300,vibration=-1e300")
+        wait_until(lambda: {alert["labels"]["id"] for alert in active(node, "PumpAnomaly")} == {"hot", "wild"},
+                   plant.errors.read_text)
