@@ -125,6 +125,13 @@ def _look_up(letter: str, table: list[int], indexes: Sequence[int]) -> bytes | b
     return found
 
 
+class _Dictionary(dict[bytes, int]):
+    """The index of each value of a tag. Looking one up adds it, unless it is empty."""
+
+    def __missing__(self, text: bytes) -> int:
+        return self.setdefault(text, len(self)) if text else 0
+
+
 @dataclasses.dataclass(eq=False)
 class _Column:
     source: int
@@ -138,9 +145,9 @@ class _Column:
     title: str = ""
     # The rows that are not in a batch yet, except for nulls at their end:
     present: bytearray = dataclasses.field(default_factory=bytearray)
-    data: bytearray = dataclasses.field(default_factory=bytearray)
+    data: list[Any] = dataclasses.field(default_factory=list)  # Pieces, which are copied only once.
     texts: list[bytes] = dataclasses.field(default_factory=list)
-    indexes: dict[bytes, int] = dataclasses.field(default_factory=dict)  # The dictionary of a tag.
+    indexes: _Dictionary = dataclasses.field(default_factory=_Dictionary)
 
     def survey(self, cells: Cells | Packed) -> None:
         self.kinds |= cells.kinds
@@ -175,11 +182,8 @@ class _Column:
     def _pad(self, rows: int) -> None:
         if missing := rows - len(self.present):
             self.present += bytes(missing)
-            self.data += bytes(missing * _WIDTHS.get(self.kind, 8))
+            self.data.append(bytes(missing * _WIDTHS.get(self.kind, 8)))
             self.texts += [b""] * missing if self.kind == STRING else []
-
-    def _index(self, text: bytes) -> int:
-        return self.indexes.setdefault(text, len(self.indexes)) if text else 0
 
     def _add_packed(self, cells: Packed) -> None:
         present = cells.present
@@ -187,24 +191,23 @@ class _Column:
             present = both(present, bytes(_look_up("B", list(map(bool, cells.entries)), cells.data)))
         self.present += present
         if self.kind == TAG:
-            table: list[Any] = list(map(self.indexes.get, cells.entries))
-            self.data += _look_up("i", list(map(self._index, cells.entries)) if None in table else table, cells.data)
+            self.data.append(_look_up("i", list(map(self.indexes.__getitem__, cells.entries)), cells.data))
         elif self.kind == STRING:
             self.texts += map(cells.entries.__getitem__, cells.data)
         else:
-            self.data += bytes(cells.data)[::8] if self.kind == BOOLEAN else cells.data
+            self.data.append(bytes(cells.data)[::8] if self.kind == BOOLEAN else cells.data)
 
     def _add_values(self, values: list[Any]) -> None:
         self.present.extend(map(bool, values) if self.is_tag else [value is not None for value in values])
         if self.kind == TAG:
-            self.data += array.array("i", [self._index(value.encode()) if value else 0 for value in values])
+            self.data.append(array.array("i", [self.indexes[value.encode()] if value else 0 for value in values]))
         elif self.kind == STRING:
             self.texts += [value.encode() if value else b"" for value in values]
         elif self.kind == BOOLEAN:
-            self.data.extend(map(bool, values))
+            self.data.append(bytes(map(bool, values)))
         else:
             try:
-                self.data += array.array(_LETTERS[self.kind], [0 if value is None else value for value in values])
+                self.data.append(array.array(_LETTERS[self.kind], [0 if value is None else value for value in values]))
             except OverflowError:
                 raise self.misfit() from None
 
@@ -225,7 +228,7 @@ class _Column:
         self._pad(row)
         self.present += b"\1" * count
         if self.kind == TAG:
-            self.data += self._index(text).to_bytes(4, "little") * count
+            self.data.append(self.indexes[text].to_bytes(4, "little") * count)
             return 0
         self.texts += [text] * count
         return count * len(text)
@@ -233,11 +236,11 @@ class _Column:
     def cut(self, rows: int) -> list[Any]:
         """Take all rows as buffers, but for the dictionary of a tag."""
         self._pad(rows)
-        valid, data, texts = bitmap(self.present) if 0 in self.present else None, self.data, self.texts
-        self.present, self.data, self.texts = bytearray(), bytearray(), []
+        valid, data, texts = bitmap(self.present) if 0 in self.present else None, b"".join(self.data), self.texts
+        self.present, self.data, self.texts = bytearray(), [], []
         if self.kind == STRING:
             return [valid, None, *_strings(texts)]
-        return [valid, bitmap(data) if self.kind == BOOLEAN else memoryview(data).toreadonly(), None, None]
+        return [valid, bitmap(data) if self.kind == BOOLEAN else memoryview(data), None, None]
 
 
 class Reading:
@@ -344,7 +347,7 @@ class Reading:
             batches.append((rows, [column.cut(rows) for column in self._columns]))
         for at, column in enumerate(self._columns):
             if column.kind == TAG:
-                dictionary, column.indexes = _strings(list(column.indexes)), {}
+                dictionary, column.indexes = _strings(list(column.indexes)), _Dictionary()
                 for _, buffers in batches:
                     buffers[at][2:] = dictionary
         return Stored(self.schema, batches)
