@@ -90,6 +90,7 @@ def test_a_current_value_is_a_stored_value_however_it_was_saved(browser, node):
         OLD_CHART: [LATEST],
         f"SELECT mean(temp) FROM press WHERE line = 'north' AND {windows}": [str(n) for n in range(101, 111)],
         f"SELECT max(kw), last(state) FROM press WHERE {one} AND {windows} fill(0)": [LATEST, "STOP"],
+        f"SELECT increase(temp) FROM press WHERE {one} AND {windows}": ["103"],
         f"SELECT min(temp) FROM press WHERE machine =~ /-2$/ AND (temp > 0 OR kw > 0) AND {windows}": ["102"],
         f"SELECT temp, machine::tag FROM press WHERE line = 'north' AND {IN_RANGE} ORDER BY time DESC LIMIT 3":
             [str(n) for n in range(101, 111)],
