@@ -36,7 +36,7 @@ enum {
     STEP_CELLS = 1 << 18, /* A step ends after this many cells, even if it writes none. */
     RUN_COST = 32,        /* A run or a stretch counts as this many cells more. */
     RUN_ROWS_MAX = 1024,
-    RUN_CELLS = 1 << 15, /* So many stay in the CPU's cache. */
+    CACHED_CELLS = 1 << 15, /* So many stay in the CPU's cache. */
     /* A wider run may still have this many rows. Each of its columns takes some work, even one that
      * has no value. */
     WIDE_RUN_ROWS = 248,
@@ -718,7 +718,7 @@ static uint32_t count_columns(const struct influxql_plan *plan)
 static uint32_t count_run_rows(const struct influxql_plan *plan, uint64_t end)
 {
     uint64_t width = plan->formula.count + 3;
-    uint64_t cells = max_u64(RUN_CELLS, min_u64(end, WIDE_RUN_ROWS) * width);
+    uint64_t cells = max_u64(CACHED_CELLS, min_u64(end, WIDE_RUN_ROWS) * width);
 
     cells = min_u64(cells, plan->with->env->memory.limit / RUN_SHARE);
     return (uint32_t)min_u64(RUN_ROWS_MAX, 1 + cells / width);
