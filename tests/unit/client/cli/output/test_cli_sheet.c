@@ -56,6 +56,40 @@ Test(cli_sheet, series_with_the_same_columns_make_one_table_whatever_their_types
     }
 }
 
+Test(cli_sheet, takes_the_rest_of_a_block_between_rows_if_its_types_fit)
+{
+    static const struct statement_item items[] = {{.kind = STATEMENT_SERIES, .name = {"a", 1}},
+                                                  {.kind = STATEMENT_COLUMN, .name = {"t", 1}},
+                                                  {.kind = STATEMENT_COLUMN, .name = {"v", 1}},
+                                                  {.kind = STATEMENT_TIME},
+                                                  {.kind = FIELD_INT, .bits = 7}};
+    static const uint64_t values[] = {0, 1, 2};
+    struct statement_block_column columns[] = {
+        {.kind = STATEMENT_TIME, .values = (const uint8_t *)values},
+        {.kind = FIELD_INT, .present = (uint8_t[]){1, 0, 1}, .values = (const uint8_t *)values}};
+    struct statement_block block = {.rows = 3, .count = 2, .columns = columns};
+    char *text;
+    size_t size;
+    struct cli_sheet sheet = {.out = open_memstream(&text, &size), .format = "csv"};
+
+    for (size_t i = 0; i < sizeof items / sizeof *items; i++) {
+        cr_assert_not(cli_sheet_fits(&sheet, &block));
+        cr_assert_eq(cli_sheet_take(&sheet, &items[i]), ERR_OK);
+    }
+    cr_assert(cli_sheet_fits(&sheet, &block));
+    cr_assert_eq(cli_sheet_take_block(&sheet, &block, 1), ERR_OK);
+    columns[1].kind = FIELD_FLOAT;
+    cr_assert_not(cli_sheet_fits(&sheet, &block));
+    cr_assert_eq(cli_sheet_take(&sheet, &(struct statement_item){.kind = STATEMENT_RESULT}),
+                 ERR_OK);
+    cr_assert_eq(fclose(sheet.out), 0);
+    cr_assert_str_eq(text, "t,table,v\n1970-01-01T00:00:00Z,a,7\n"
+                           "1970-01-01T00:00:00.000000001Z,a,\n"
+                           "1970-01-01T00:00:00.000000002Z,a,2\n");
+    cli_sheet_fini(&sheet);
+    free(text);
+}
+
 Test(cli_sheet, any_order_of_items_is_printed_or_refused)
 {
     static const char *const words[] = {"Sa", "Th", "Ctime", "t7", "sx", "R"};
