@@ -1,4 +1,5 @@
 """Devices and Health in Chromium, for a plant with 50 machines. Screenshots are left in build/screenshots."""
+import re
 import time
 
 import pytest
@@ -130,8 +131,9 @@ def test_no_noisy_sender_hides_another(page, site):
     send("camera", *[("telemetry", b"x" * (number % 150) + b"\xff") for number in range(2500)])
     wait_problem(node, "flow_warning", "camera")
     warnings = [each["cause"] for each in listed(node)[1] if each["subject"] == "node 1 port mqtt"]
-    assert sorted(cause.split('"')[1] for cause in warnings) == [
-        "\\xff", "door/1", "door/2", "telemetry", "telemetry", "trace/1199"], listed(node)
+    assert sorted(re.match('a message from (.*) on topic "(.*?)"', cause).groups() for cause in warnings) == [
+        *(("a client without an ID", topic) for topic in ("door/1", "door/2", "trace/1199")),
+        ("broken", "\\xff"), ("camera", "telemetry"), ("scale", "telemetry")]
 
     send("", *[("gate", "{")] * 150)
     for number in range(30):

@@ -116,7 +116,7 @@ struct mqtt_inbox {
     bool has_failed;
     struct sparkplug *sparkplug;   /* Owned; NULL until the first Sparkplug message. */
     uint64_t report_ms;            /* From when on mqtt_refusal_deliver() reports again. */
-    char alias[FLOW_NAME_MAX + 1]; /* See mqtt_refusal_sender(). Empty until that sets it. */
+    char alias[FLOW_NAME_MAX + 1]; /* See mqtt_refusal_warn(). Empty until that sets it. */
     struct writer_timing writer;
 };
 

@@ -1,8 +1,5 @@
 #include "node/write/mqtt/mqtt_message.h"
 
-#include "node/worker/port_flows.h"
-#include "storage/text/quote.h"
-
 const char *mqtt_message_reason(const struct mqtt_message *message)
 {
     return message->reason != NULL ? message->reason : "there was no memory for the reason";
@@ -24,23 +21,4 @@ void mqtt_message_count(const struct mqtt_message *message, struct mqtt_counts *
     counts->of[MQTT_COUNT_IMPLAUSIBLE] += message->implausible_times;
     counts->of[MQTT_COUNT_KEPT] += message->keep == KEEP_DONE;
     counts->of[MQTT_COUNT_DISCARDED] += message->keep == KEEP_DISCARDED;
-}
-
-void mqtt_message_warn(const struct mqtt_message *message, struct slice database,
-                       struct slice sender, struct slice topic)
-{
-    char name[FLOW_NAME_MAX + 1], text[FLOW_TEXT_MAX + 1];
-
-    if (!mqtt_message_lacks_values(message) && message->doubt != PAYLOAD_DOUBT_LIKELY)
-        return;
-    mqtt_stats_printable(sender, name, sizeof name);
-    flow_set_text(text, "a message on topic \"%s\" %s: %s. %s", quote(topic).text,
-                  message->is_rejected    ? "was rejected"
-                  : message->left_out > 0 ? "was stored in part"
-                                          : "may be misread",
-                  mqtt_message_reason(message),
-                  message->keep == KEEP_DONE
-                      ? "It is kept: remove the cause, and run millrace mqtt replay"
-                      : "It is not kept for a replay");
-    port_flows_warn(PORT_FLOWS_MQTT, database, name, text);
 }

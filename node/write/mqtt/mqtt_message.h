@@ -59,9 +59,4 @@ const char *mqtt_message_reason(const struct mqtt_message *message);
 /** Add a message that is being acknowledged to `counts`. */
 void mqtt_message_count(const struct mqtt_message *message, struct mqtt_counts *counts);
 
-/** Report it as a warning if it lacks values, or is likely misread. `sender` is the name under
- * which its warning is kept apart from others (port_flows.h). */
-void mqtt_message_warn(const struct mqtt_message *message, struct slice database,
-                       struct slice sender, struct slice topic);
-
 #endif

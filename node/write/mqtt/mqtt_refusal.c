@@ -6,6 +6,7 @@
 #include "client/common/net/refusal.h"
 #include "node/deliveries/deliveries.h"
 #include "node/site/audit/audit_tally.h"
+#include "storage/text/quote.h"
 
 static struct deliveries_peer sender_of(const struct mqtt_inbox *inbox)
 {
@@ -19,15 +20,29 @@ static struct deliveries_peer sender_of(const struct mqtt_inbox *inbox)
                                     is_named ? inbox->name : NULL};
 }
 
-struct slice mqtt_refusal_sender(struct mqtt_inbox *inbox, struct slice topic)
+void mqtt_refusal_warn(struct mqtt_inbox *inbox, const struct mqtt_message *message,
+                       struct slice database, struct slice topic)
 {
-    if (inbox->from_broker)
-        return topic;
-    if (!text_starts_with(inbox->name, MQTT_REFUSAL_ASSIGNED))
-        return slice_from_text(inbox->name);
-    if (inbox->alias[0] == '\0')
+    const char *client = inbox->from_broker ? NULL : sender_of(inbox).device;
+    char text[FLOW_TEXT_MAX + 1];
+
+    if (!mqtt_message_lacks_values(message) && message->doubt != PAYLOAD_DOUBT_LIKELY)
+        return;
+    if (inbox->from_broker || inbox->alias[0] == '\0')
         mqtt_stats_printable(topic, inbox->alias, sizeof inbox->alias);
-    return slice_from_text(inbox->alias);
+    flow_set_text(text, "a message from %s on topic \"%s\" %s: %s. %s",
+                  client != NULL       ? client
+                  : inbox->from_broker ? "a broker"
+                                       : "a client without an ID",
+                  quote(topic).text,
+                  message->is_rejected    ? "was rejected"
+                  : message->left_out > 0 ? "was stored in part"
+                                          : "may be misread",
+                  mqtt_message_reason(message),
+                  message->keep == KEEP_DONE
+                      ? "It is kept: remove the cause, and run millrace mqtt replay"
+                      : "It is not kept for a replay");
+    port_flows_warn(PORT_FLOWS_MQTT, database, client != NULL ? client : inbox->alias, text);
 }
 
 static void refuse(const struct mqtt_inbox *inbox, enum deliveries_reason reason, const char *cause,
