@@ -211,32 +211,43 @@ static bool is_dashes(struct slice text)
     return true;
 }
 
+/* The look of a text that does not begin like a number. Its first byte rules out most words. */
+static enum cell_look look_of_word(struct slice text)
+{
+    uint64_t bits;
+
+    if (text.size > 0 && ((*text.data | 0x20) == 't' || (*text.data | 0x20) == 'f'))
+        return cell_among(text, "true false ") ? CELL_BOOLEAN : CELL_TEXT;
+    if (text.size > 0 && strchr("nNiI#+-", *text.data) == NULL)
+        return CELL_TEXT;
+    if (is_dashes(text) || cell_among(text, "null n/a na #n/a none "))
+        return CELL_MISSING;
+    return read_special(text, &bits) ? CELL_FLOAT : CELL_TEXT;
+}
+
 enum cell_look cell_look(struct slice text)
 {
     enum cell_look look = (enum cell_look)cell_scan(text).look;
     struct number number;
-    uint64_t bits;
     bool by_point;
 
     if (look != CELL_TEXT)
         return look;
+    if (!cell_has_digit_first(text))
+        return look_of_word(text);
     if (cell_groups(text) == CELL_LIST)
         return CELL_TEXT;
     by_point = read_number(text, '.', &number);
-    if (text.size > 0 && (memchr(text.data, '.', text.size) || memchr(text.data, ',', text.size))) {
+    if (memchr(text.data, '.', text.size) || memchr(text.data, ',', text.size)) {
         /* 192.168.100.200 is not a number, unless its column has other numbers. */
         if (read_number(text, ',', &number) && (by_point || number.decimal.fraction))
             return by_point ? CELL_EITHER : CELL_COMMA;
         return by_point ? CELL_POINT : CELL_TEXT;
     }
-    if (by_point)
-        return number.decimal.fraction ? CELL_FLOAT : CELL_WHOLE;
-    if (cell_among(text, "true false "))
-        return CELL_BOOLEAN;
     /* Sixteen hex digits are more often the address of a device than the bits of a float. */
-    if (read_special(text, &bits) && *text.data != '0')
-        return CELL_FLOAT;
-    return is_dashes(text) || cell_among(text, "n/a na #n/a null none ") ? CELL_MISSING : CELL_TEXT;
+    if (!by_point)
+        return CELL_TEXT;
+    return number.decimal.fraction ? CELL_FLOAT : CELL_WHOLE;
 }
 
 bool cell_is_large(struct slice text, char mark)

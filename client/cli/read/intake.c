@@ -52,13 +52,27 @@ static size_t cut_first_line(struct cutter *cutter, struct slice text)
     return cut(cutter, cutter->first_line);
 }
 
-/* Return the size of the first line if it has no quote and no lone carriage return, or else 0. */
-static size_t plain_line(struct slice text)
+/* Whether each quote of a line opens a cell, or closes one, or is doubled within one. */
+static bool closes_its_quotes(const char *start, const char *end, char separator)
+{
+    for (const char *at = start, *quote; (quote = memchr(at, '"', (size_t)(end - at))) != NULL;) {
+        if (quote > at && (separator == 0 || quote[-1] != separator))
+            return false;
+        at = memchr(quote + 1, '"', (size_t)(end - quote - 1));
+        if (at == NULL)
+            return false;
+        at++;
+    }
+    return true;
+}
+
+/* Return the size of the first line if it is plainly a whole record, or else 0. */
+static size_t plain_line(struct slice text, char separator)
 {
     const char *end = memchr(text.data, '\n', text.size < PLAIN_MAX ? text.size : PLAIN_MAX);
     size_t size = end == NULL ? 0 : (size_t)(end - text.data);
 
-    if (size == 0 || memchr(text.data, '"', size) != NULL ||
+    if (size == 0 || !closes_its_quotes(text.data, end, separator) ||
         memchr(text.data, '\r', size - 1) != NULL)
         return 0;
     return size + 1;
@@ -74,7 +88,7 @@ static size_t plain_line(struct slice text)
 static size_t cutter_csv(struct cutter *cutter, struct slice text, bool more, char separator,
                          bool lone_cr)
 {
-    size_t plain = cutter->seen == 0 ? plain_line(text) : 0;
+    size_t plain = cutter->seen == 0 ? plain_line(text, separator) : 0;
 
     if (plain > 0)
         return cut(cutter, plain);

@@ -36,6 +36,7 @@ struct group {
 void repeats_clear(struct repeats *repeats)
 {
     huge_free(repeats->entries, sizeof *repeats->entries << repeats->bits);
+    huge_free(repeats->log, sizeof *repeats->log * REPEATS_EXACT);
     free(repeats->ranges);
     *repeats = (struct repeats){0};
 }
@@ -73,47 +74,74 @@ static void place(struct repeats *repeats, const struct repeats_entry *entry)
     repeats->used++;
 }
 
+/* The number of entries that a table may have. */
+static uint32_t capacity_of(unsigned bits)
+{
+    return (uint32_t)((uint64_t)REPEATS_EXACT << bits >> BITS_MAX);
+}
+
+/* Move the entries of the log or of a full table into a larger table. */
 static enum err grow(struct repeats *repeats)
 {
-    struct repeats_entry *old = repeats->entries;
-    size_t count = old == NULL ? 0 : (size_t)1 << repeats->bits;
-    unsigned bits = old == NULL ? BITS_MIN : repeats->bits + 2;
-    struct repeats_entry *entries = huge_alloc(sizeof *entries << bits);
+    struct repeats_entry *old = repeats->log != NULL ? repeats->log : repeats->entries, *entries;
+    size_t capacity = repeats->log != NULL ? REPEATS_EXACT : (size_t)1 << repeats->bits;
+    size_t count = repeats->log != NULL ? repeats->used : capacity;
+    unsigned bits = BITS_MIN;
 
+    while (bits < BITS_MAX && repeats->used >= capacity_of(bits))
+        bits += 2;
+    entries = huge_alloc(sizeof *entries << bits);
     if (entries == NULL)
         return err_set(ERR_NO_MEMORY, "the hashes of recent rows");
     repeats->entries = memset(entries, 0, sizeof *entries << bits);
+    repeats->log = NULL;
     repeats->bits = bits;
     repeats->used = 0;
     for (size_t i = 0; i < count; i++)
         if (old[i].key != 0)
             place(repeats, &old[i]);
-    huge_free(old, count * sizeof *old);
+    huge_free(old, capacity * sizeof *old);
     return ERR_OK;
 }
 
-/* Keep the recent entries and a sample. Each is placed again, starting from a free slot, so that no
- * gap lies between an entry and its home. */
-static void thin(struct repeats *repeats)
+/* Whether an entry is recent, or in a sample of one in so many. */
+static bool is_kept(const struct repeats *repeats, const struct repeats_entry *entry,
+                    uint64_t one_in)
 {
-    uint16_t turn = (uint16_t)(repeats->added >> TURN_BITS);
-    size_t count = (size_t)1 << repeats->bits, start = 0;
-    uint64_t one_in = 1;
+    return (uint16_t)((repeats->added >> TURN_BITS) - entry->turn) <= 1 ||
+           (entry->key >> (NEIGHBOR_BITS + 1) & (one_in - 1)) == 0;
+}
 
-    while (repeats->added / one_in > SAMPLE_MAX)
-        one_in *= 2;
+/* Each entry is placed again, starting from a free slot, so that no gap lies between an entry and
+ * its home. */
+static void thin_table(struct repeats *repeats, uint64_t one_in)
+{
+    size_t count = (size_t)1 << repeats->bits, start = 0;
+
     while (repeats->entries[start].key != 0)
         start++;
-    repeats->used = 0;
     for (size_t i = 1; i < count; i++) {
         struct repeats_entry *slot = &repeats->entries[(start + i) & (count - 1)], entry = *slot;
 
         slot->key = 0;
-        if (entry.key != 0 && ((uint16_t)(turn - entry.turn) <= 1 ||
-                               (entry.key >> (NEIGHBOR_BITS + 1) & (one_in - 1)) == 0))
+        if (entry.key != 0 && is_kept(repeats, &entry, one_in))
             place(repeats, &entry);
     }
+}
+
+static void thin(struct repeats *repeats)
+{
+    uint64_t one_in = 1;
+
+    while (repeats->added / one_in > SAMPLE_MAX)
+        one_in *= 2;
+    repeats->used = 0;
     repeats->has_forgotten = true;
+    if (repeats->log == NULL)
+        thin_table(repeats, one_in);
+    for (size_t i = 0; repeats->log != NULL && i < REPEATS_EXACT; i++)
+        if (is_kept(repeats, &repeats->log[i], one_in))
+            repeats->log[repeats->used++] = repeats->log[i];
 }
 
 /* ---- Rows ---------------------------------------------------------------------------------- */
@@ -176,10 +204,19 @@ void repeats_continue(struct repeats *repeats, const struct line *row, uint64_t 
     }
 }
 
-static void add_group(struct repeats *repeats, const struct group *group, uint64_t line,
-                      struct repeats_result *result)
+static struct repeats_entry *begin_entry(struct repeats *repeats, struct repeats_entry *entry,
+                                         uint64_t key)
 {
-    uint64_t key = key_of(repeats, group->number);
+    entry->key = key;
+    entry->turn = (uint16_t)(repeats->added++ >> TURN_BITS);
+    repeats->used++;
+    return entry;
+}
+
+/* Compare a group with its predecessors in the table. Returns the entry that it may take. */
+static struct repeats_entry *meet(struct repeats *repeats, uint64_t key, const struct group *group,
+                                  uint64_t line, struct repeats_result *result)
+{
     size_t mask = ((size_t)1 << repeats->bits) - 1, at = (size_t)(key >> (64 - repeats->bits));
     struct repeats_entry *target = NULL;
 
@@ -202,23 +239,28 @@ static void add_group(struct repeats *repeats, const struct group *group, uint64
         if (entry->live == 0)
             target = entry;
     }
-    if (target == NULL) {
-        target = &repeats->entries[at];
-        target->key = key;
-        target->turn = (uint16_t)(repeats->added++ >> TURN_BITS);
-        repeats->used++;
-    }
-    target->line = (uint32_t)line;
-    write_entry(target, group);
+    return target != NULL ? target : begin_entry(repeats, &repeats->entries[at], key);
 }
 
-static enum err reserve(struct repeats *repeats)
+static void add_group(struct repeats *repeats, const struct group *group, uint64_t line,
+                      struct repeats_result *result)
 {
-    if (repeats->used < ((uint64_t)REPEATS_EXACT << repeats->bits) >> BITS_MAX)
-        return ERR_OK;
-    if (repeats->bits < BITS_MAX)
+    uint64_t key = key_of(repeats, group->number);
+    struct repeats_entry *entry = repeats->log != NULL
+                                      ? begin_entry(repeats, &repeats->log[repeats->used], key)
+                                      : meet(repeats, key, group, line, result);
+
+    entry->line = (uint32_t)line;
+    write_entry(entry, group);
+}
+
+/* Make space for an entry. A row that may have a predecessor needs the table. */
+static enum err reserve(struct repeats *repeats, bool is_within)
+{
+    if (repeats->used == REPEATS_EXACT)
+        thin(repeats);
+    if (repeats->log != NULL ? is_within : repeats->used == capacity_of(repeats->bits))
         return grow(repeats);
-    thin(repeats);
     return ERR_OK;
 }
 
@@ -241,13 +283,15 @@ enum err repeats_add(struct repeats *repeats, const struct line *row,
 
     if (repeats->ranges == NULL)
         repeats->ranges = calloc(RANGE_MASK + 1, sizeof *repeats->ranges);
-    if (repeats->ranges == NULL)
-        return err_set(ERR_NO_MEMORY, "the time ranges of series");
+    if (repeats->entries == NULL && repeats->log == NULL)
+        repeats->log = huge_alloc(sizeof *repeats->log * REPEATS_EXACT);
+    if (repeats->ranges == NULL || (repeats->entries == NULL && repeats->log == NULL))
+        return err_set(ERR_NO_MEMORY, "the hashes and time ranges of recent rows");
     result.is_within = widen(range_of(repeats, 0), row->time_ns);
     result.is_within &= widen(range_of(repeats, 1), row->time_ns);
     for (uint32_t i = 0; i < row->field_count;) {
         struct group group = {.number = values[i].column / GROUP};
-        enum err err = reserve(repeats);
+        enum err err = reserve(repeats, result.is_within);
 
         if (err != ERR_OK)
             return err;

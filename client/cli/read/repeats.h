@@ -12,7 +12,10 @@
  * The range of each series' timestamps is never forgotten, so a row outside of it is known to be
  * new. Series share the places for these ranges, which can only make one seem wider.
  *
- * Memory    Up to 40 MiB, and 8 MiB more while it grows.
+ * Most files are sorted by time, so all their rows are new. Entries are therefore only appended to
+ * a log, until the first row within its range needs them in a hash table.
+ *
+ * Memory    Up to 40 MiB, and 20 MiB more while it grows.
  * Thread    The caller's.
  */
 #ifndef CLIENT_CLI_READ_REPEATS_H
@@ -24,7 +27,8 @@ enum { REPEATS_EXACT = 5 << 17 };
 
 /** A zeroed struct is empty. */
 struct repeats {
-    struct repeats_entry *entries; /* Owned. There are 2^bits. */
+    struct repeats_entry *log;     /* Owned: up to REPEATS_EXACT. NULL if there is a table. */
+    struct repeats_entry *entries; /* Owned: the table, or NULL. There are 2^bits. */
     unsigned bits;
     uint32_t used;
     uint64_t added;               /* Entries so far, including the forgotten ones. */

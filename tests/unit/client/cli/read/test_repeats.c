@@ -52,7 +52,8 @@ static struct repeats_result add(struct repeats *repeats, int64_t time_ns, uint6
     return result;
 }
 
-Test(repeats, finds_neighbors_and_a_second_series_when_it_is_full)
+/* With `has_table`, an early repeat ends the log. */
+static void check_full(bool has_table)
 {
     enum { ROWS = REPEATS_EXACT + 100000, AGAIN = 10000 };
     struct repeats repeats = {0};
@@ -62,7 +63,10 @@ Test(repeats, finds_neighbors_and_a_second_series_when_it_is_full)
         struct repeats_result result = add(&repeats, i, 1);
 
         found += result.changed + result.is_within;
+        if (has_table && i == AGAIN)
+            cr_assert_eq(add(&repeats, 0, 1).same, 1);
     }
+    cr_assert_eq(repeats.entries != NULL, has_table);
     cr_assert(found == 0 && repeats.has_forgotten);
     for (int64_t i = 0; i < AGAIN; i++)
         found += add(&repeats, REPEATS_EXACT - i, 2).changed;
@@ -74,4 +78,14 @@ Test(repeats, finds_neighbors_and_a_second_series_when_it_is_full)
     row.table = slice_from_text("other");
     cr_assert_not(add(&repeats, AGAIN, 2).is_within);
     repeats_clear(&repeats);
+}
+
+Test(repeats, finds_neighbors_and_a_second_series_when_its_log_is_full)
+{
+    check_full(false);
+}
+
+Test(repeats, finds_neighbors_and_a_second_series_when_its_table_is_full)
+{
+    check_full(true);
 }
