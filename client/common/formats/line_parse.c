@@ -473,12 +473,33 @@ static const char *take_infinity(struct text *text, const char *at, struct line_
     return word + 3;
 }
 
+/* Read the usual number that fills [at, stop). The seven bytes before it must be readable. */
+static inline bool read_short_number(const char *at, const char *stop, struct line_field *field)
+{
+    bool is_negative = *at == '-';
+    uint64_t amount;
+    double number;
+
+    field->text = (struct slice){NULL, 0};
+    field->type = stop[-1] == 'i' ? FIELD_INT : FIELD_FLOAT;
+    if (field->type == FIELD_INT && decimal_short_integer(at + is_negative, stop - 1, &amount))
+        field->bits = is_negative ? 0 - amount : amount;
+    else if (field->type == FIELD_FLOAT && decimal_short_float(at + is_negative, stop, &number))
+        field->bits = float_to_bits(number) | (uint64_t)is_negative << 63;
+    else
+        return false;
+    return true;
+}
+
 static inline const char *take_number(struct text *text, const char *at, struct line_field *field)
 {
-    const char *stop = next_stop(text, at);
+    const char *stop = next_stop(text, at), *after;
     bool fits = false;
-    const char *after = read_number(at, text->end, field, &fits);
 
+    if (at - text->start >= 7 && at < stop && stop < text->end && *stop != '=' && *stop != '\\' &&
+        read_short_number(at, stop, field))
+        return stop;
+    after = read_number(at, text->end, field, &fits);
     if (after == NULL)
         return take_infinity(text, at, field);
     if (after != stop || (stop < text->end && (*stop == '=' || *stop == '\\'))) {
