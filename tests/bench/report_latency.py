@@ -51,8 +51,9 @@ class Latency:
         return [
             "## Small requests",
             """A C program sends one request at a time to an otherwise idle site, on loopback. The kinds of requests
-            take turns, each time on a new connection whose first requests are not timed. A read asks one node for one
-            of 1,000 series. A write goes to the leader, and returns once the row is durable.""",
+            take turns, each time on a new connection whose first 20 requests are not timed. By then, one for HTTP has
+            [moved to the worker of the shards](../adr/query-execution.md#small-queries-stay-on-the-worker). A read
+            asks one node for one of 1,000 series. A write goes to the leader, and returns once the row is durable.""",
             self.table(), caption(self.setup),
             """The first two rows involve no database, and never use TLS. The *floor* of a read is one echo. That of a
             write is an echo and a sync, and a second echo for the followers, although three nodes share one disk
