@@ -153,6 +153,10 @@ CONTAINER = fresh_trees("debian-container", "tests/package/test_container.py")
 README = isolated("debian-readme", AS_ROOT + "tests/support/debian_13.sh readme", purposes="trees")
 CROSS = [Step("cross", f"JUNIT={report('cross')} tests/cross/run.sh", purposes="armhf"),
          pytest("armhf-clusters", "armhf/emulated", "tests/integration/write/test_writes.py")]
+RISCV64_PACKAGES = isolated("riscv64-build", AS_ROOT + "tests/support/debian_13.sh riscv64", purposes="trees package")
+RISCV64 = isolated(
+    "riscv64", f"{AS_ROOT}env {OF_CHECKED} /usr/bin/python3 -B -m pytest tests/cross --junit-xml {report('riscv64')}",
+    RISCV64_PACKAGES, build("checked"), purposes="test emulated-trees")
 ARMHF_UNIT = [ctest(f"armhf-unit-{number}", build("armhf", "unit_tests"), f"-L unit -I {number},,2",
                     wants=(build("armhf"),)) for number in (1, 2)]
 
@@ -236,7 +240,8 @@ SWEEPS: dict[str, list[Stage]] = {
         ("the container image", [CONTAINER]),
         ("both commands of the README on Debian 13", [README]),
         ("a cluster on armhf, and the codec on arm64 and riscv64 too, emulated", CROSS),
-        *(("half of the unit tests on armhf, emulated", [step]) for step in ARMHF_UNIT)],
+        *(("half of the unit tests on armhf, emulated", [step]) for step in ARMHF_UNIT),
+        ("the packages for riscv64, and a site with such a node, emulated", [RISCV64])],
     "deploy": [
         *((f"real hosts: {step.name.removeprefix('fleet-')}", [step]) for step in FLEET),
         ("the stage kubernetes", [KUBERNETES]),
@@ -277,7 +282,7 @@ STAGES: dict[str, Stage] = {
     "fleet-short": ("the playbooks on one site of real hosts", [fleet("fleet-short", "--short", PACKAGES)]),
     "fleet": ("all playbooks, init and join, on real hosts", FLEET),
     "debian": ("the packages, the container image and the README in fresh trees", [*DEBIAN, CONTAINER, README]),
-    "cross": ("armhf, arm64 and riscv64, emulated", CROSS + ARMHF_UNIT),
+    "cross": ("armhf, arm64 and riscv64, emulated", [*CROSS, *ARMHF_UNIT, RISCV64]),
     "clients": ("other projects' clients and servers, and Chromium", [CLIENTS]),
     "kubernetes": ("the Helm chart on a real control plane", [KUBERNETES]),
     "opcua": ("the gateway against three OPC UA servers, through outages", [OPCUA]),
