@@ -297,6 +297,18 @@ def test_a_removed_alarm_leaves_no_history_to_its_successor(browser, node, tool)
     browser.shoot("alarm-successor")
 
 
+def test_an_alarm_in_a_new_file_has_no_history(browser, node):
+    text = ("groups: [{name: g, database: own, interval: 200ms,"
+            " rules: [{alert: Mine, alarm: {table: own, field: temp, above: %d}}]}]")
+    node.write("/write?db=own", "own temp=300\n")
+    for limit, state, rows in (250, "firing", 2), (900, "ok", 1):
+        must(node.run("config", "put", "rules/own.yml", "-", data=text % limit))
+        assert len(rows_of(browser, node, "Mine", state)) == rows
+    must(node.run("config", "drop", "rules/own.yml"))
+    must(node.run("config", "put", "rules/own.yml", "-", data=text % 900))
+    assert rows_of(browser, node, "Mine", "ok") == []
+
+
 def test_a_firing_alert_has_one_start_and_its_present_value(browser, node):
     node.write("/write?db=bath&precision=s", f"bath temp=300 {int(time.time()) - 120}\n")
     put_alarm(node, "boils", database="bath", table="bath", limit=250, deadband=5, duration_ms=60000)

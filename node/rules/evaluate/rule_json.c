@@ -124,22 +124,8 @@ static void put_alarm(struct bytes *out, const struct rule *rule, const struct r
     bytes_put_text(out, count < run->firing + run->pending ? "],\"more_alerts\":true" : "]");
 }
 
-/* An alarm that was removed may have had the same ID, so only the alerts since the document was
- * made are this one's. Once the history has forgotten that, the last edit of what it watches is the
- * earliest time that is certain. */
-static int64_t added_ms(const struct documents *stored, struct slice name,
-                        const struct alarm *alarm)
-{
-    for (uint32_t i = stored->history_count; i-- > 0;) {
-        if (stored->history[i].before == NULL && slice_is(name, stored->history[i].name))
-            return stored->history[i].time_ns / NS_PER_MS;
-    }
-    return alarm->created_ms;
-}
-
 /* In a storm, the later alarms list no alerts, so that all of them still have their state. */
-static enum err list_alarms(const struct rule_table *table, const struct documents *stored,
-                            struct bytes *out)
+static enum err list_alarms(const struct rule_table *table, struct bytes *out)
 {
     const struct rule_set *set = table->set;
     struct bytes members = {0};
@@ -154,7 +140,6 @@ static enum err list_alarms(const struct rule_table *table, const struct documen
         bytes_clear(&members);
         put_alarm(&members, rule, &table->rules[i],
                   out->size < RULE_JSON_BYTES_MAX / 16 ? RULE_JSON_ALARM_ALERTS_MAX : 0);
-        put_number(&members, "added_ms", (double)added_ms(stored, name, &rule->alarm));
         out->failed |= members.failed;
         bytes_put_slice(out, name);
         bytes_put_slice(out, slice_from_text(rule_set_database(set, rule->group)));
@@ -238,15 +223,30 @@ static void put_warnings(struct bytes *out, const char *warnings)
     bytes_put_u8(out, ']');
 }
 
+/* When a stored file was made, or 0 if the history does not tell. */
+static int64_t file_added_ms(const struct documents *stored, struct slice file)
+{
+    for (uint32_t i = stored->history_count; i-- > 0;) {
+        if (stored->history[i].before == NULL && slice_is(file, stored->history[i].name))
+            return stored->history[i].time_ns / NS_PER_MS;
+    }
+    return 0;
+}
+
+/* A removed alarm may have had the same labels, so only the alerts since its file was made are an
+ * alarm's own. Once that time is forgotten, the last edit of what it watches is the earliest one
+ * that is certain. */
 static void put_rule(struct bytes *out, const struct rule *rule, const struct rule_run *run,
-                     uint8_t flags)
+                     uint8_t flags, int64_t added_ms)
 {
     open_object(out);
     put_text(out, "type", rule->is_alert ? "alerting" : "recording");
     put_slice(out, "name", rule->name);
     put_slice(out, "query", rule->expression);
-    if (rule_set_is_alarm(rule))
+    if (rule_set_is_alarm(rule)) {
         bytes_put_text(out, ",\"alarm\":true");
+        put_number(out, "addedMs", (double)(added_ms > 0 ? added_ms : rule->alarm.created_ms));
+    }
     put_templates(out, "labels", rule->labels);
     if (rule->is_alert) {
         put_text(out, "state", state_of(run));
@@ -276,10 +276,11 @@ static void put_rule(struct bytes *out, const struct rule *rule, const struct ru
 
 /* A group of which no rule passes the filters is left out. */
 static void put_group(struct bytes *out, const struct rule_table *table, uint32_t at,
-                      const struct rule_json_request *request)
+                      const struct documents *stored, const struct rule_json_request *request)
 {
     const struct rule_group *group = &table->set->groups[at];
     size_t start = out->size, rules_start;
+    int64_t added_ms;
 
     if (!is_shown(table->set, at, request) ||
         !passes(request->filters[RULE_JSON_GROUPS], group->name) ||
@@ -295,13 +296,14 @@ static void put_group(struct bytes *out, const struct rule_table *table, uint32_
     put_time(out, "lastEvaluation", table->groups[at].slot_ms);
     bytes_put_text(out, ",\"rules\":[");
     rules_start = out->size;
+    added_ms = file_added_ms(stored, group->file);
     for (uint32_t i = group->first;
          i < group->first + group->count && out->size <= RULE_JSON_BYTES_MAX; i++) {
         const struct rule *rule = &table->set->rules[i];
 
         if (!(request->flags & (rule->is_alert ? RULE_JSON_NO_ALERTING : RULE_JSON_NO_RECORDING)) &&
             passes(request->filters[RULE_JSON_NAMES], rule->name))
-            put_rule(out, rule, &table->rules[i], request->flags);
+            put_rule(out, rule, &table->rules[i], request->flags, added_ms);
     }
     if (out->size == rules_start)
         out->size = start;
@@ -324,14 +326,14 @@ enum err rule_json_describe(const struct rule_table *table, const struct documen
         return err_set(ERR_INVALID, "malformed request for rules, or a filter over %d bytes",
                        RULE_JSON_FILTER_MAX);
     if (read.flags & RULE_JSON_ALARMS)
-        return list_alarms(table, stored, out);
+        return list_alarms(table, out);
     template_value_put(out, PROMQL_JSON_START "{\"%s\":[", is_alerts ? "alerts" : "groups");
     for (uint32_t i = 0; set != NULL && is_alerts && i < set->rule_count; i++) {
         if (set->rules[i].is_alert && is_shown(set, set->rules[i].group, &read))
             put_alerts(out, &table->rules[i]);
     }
     for (uint32_t i = 0; set != NULL && !is_alerts && i < set->group_count; i++)
-        put_group(out, table, i, &read);
+        put_group(out, table, i, stored, &read);
     bytes_put_text(out, "]}}");
     if (out->size > RULE_JSON_BYTES_MAX)
         return err_set(ERR_LIMIT,

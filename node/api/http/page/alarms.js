@@ -2,7 +2,7 @@
 //
 // An alarm is {name, database, policy, table, field, tags, condition, limit, deadband, duration_ms, dismissed}, and
 // the node turns it into a rule. A tag has a value, or a list of them. A listed entry has the alarm as `alarm`, with
-// its `id`, `version`, `state` and `alerts`, and the time `added_ms` at which its history begins.
+// its `id`, `version`, `state` and `alerts`.
 
 // The list is read every ten seconds. Once it has missed two turns, the states in it are unknown.
 const ALARMS_AGE_MAX_MS = 25000;

@@ -160,7 +160,7 @@ async function withAlarms(rules, db, entries) {
     const {table, field, policy = '', name} = entry.alarm, file = `rules/${entry.id}.alarm`;
     const fields = at < RULES_SHOWN ? await fieldsOf(table, {db, policy}).catch(() => []) : [];
     const rule = rules.find(one => one.file == file) ??
-      {type: 'alerting', name, labels: {alarm: entry.id}, db, file, group: entry.id};
+      {type: 'alerting', name, labels: {alarm: entry.id}, db, file, group: entry.id, addedMs: Infinity};
     return Object.assign(rule, {entry: {...entry, type: new Map(fields).get(field)}});
   }));
   return [...own, ...rules.filter(rule => !rule.entry)];
@@ -172,7 +172,7 @@ function ruleElement(rule, history, range) {
   const {span} = history, own = history.episodes.filter(one => isOfRule(rule, one.labels));
   // What was reported before an alarm was added belongs to one that was removed.
   const episodes = withPresent(own, rule, history)
-    .filter(one => !rule.entry || (one.reportedAt ?? one.to) >= rule.entry.added_ms);
+    .filter(one => (one.reportedAt ?? one.to) >= (rule.addedMs ?? 0));
   // A firing alert has been active since it was pending, but is listed with the start of its present state.
   const starts = new Map(episodes.filter(one => one.isOngoing).map(one => [alertKey(one), one.from]));
   const state = stateOfRule(rule), key = JSON.stringify([rule.db, rule.file, rule.group, rule.name, rule.labels]);
