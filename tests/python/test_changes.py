@@ -36,6 +36,14 @@ def test_position_resumes_with_the_late_rows_of_its_table(db):
         db.changes("reader", table="b")
 
 
+def test_an_unknown_table_gives_a_warning_and_its_later_rows(db):
+    db.write_lines("pump v=1 1", precision="ns")
+    with pytest.warns(millrace.QueryWarning, match="Pump"):
+        changes = db.changes("reader", table="Pump")
+    db.write_lines("Pump v=2 2", precision="ns", flush=True)
+    assert next(changes) == [Change("Pump", {"v": 2}, {}, 2)]
+
+
 def test_iterator_waits_for_rows_and_a_loop_that_is_left_gets_them_again(db):
     db.write_lines("t v=1 1", precision="ns")
     changes = db.changes("reader")

@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 
 from ._errors import InvalidError, make
 from ._http.result import decode
+from ._params import Identifier
 from ._parquet_layout import BOOLEAN, FIELD, FLOAT, INTEGER, STRING, TAG, TIME, UNSIGNED
 
 if TYPE_CHECKING:
@@ -86,4 +87,6 @@ def subscribe(client: "Client", name: str, table: str | None, once: bool) -> Ite
     from . import _native
 
     feed, _, _ = client._call(_native.open_feed, name, table)
+    if table is not None:  # It may be yet to come, or be misspelled. The query then warns, and names a similar one.
+        client.query("SELECT row() FROM $table ORDER BY time DESC LIMIT 1", {"table": Identifier(table)})
     return _follow(client, feed, name, once)
