@@ -71,7 +71,8 @@ SUBJECTS = {
     "client/gateway/opcua": "write/opcua*",
     "client/gateway/scrape": "write/scrape",
     "client/lib": "concepts/lost_state* operate/first_release query/c_library query/python query/resume "
-                  "query/subscriptions start/one_address write/binary_rows write/leader_hint write/messages",
+                  "query/subscriptions start/one_address write/binary_rows write/leader_hint write/messages "
+                  "clients/rust clients/small_requests",
     "client/postgresql": "query/sql*",
     "client/python": "clients/arrow query/python",
     "client/uplink": "operate/uplink* operate/upgrade_uplink",

@@ -128,7 +128,7 @@ def test_raw_rows_of_one_sensor_take_one_scan_and_no_query_thread(site):
     pytest.param(PANEL.replace("SELECT", "SELECT" + " " * 1024), id="long text"),
     pytest.param(PANEL + " tz('UTC')", id="time zone"),
     pytest.param("SELECT median(v) FROM (SELECT v FROM t)", id="large subquery"),
-    pytest.param("SELECT v FROM t", id="many raw rows"),
+    pytest.param("SELECT v, 2 * v, 3 * v FROM t", id="many raw rows"),
     pytest.param("SELECT mean(f7) FROM wide", id="many fields"),
 ])
 def test_steps_that_may_take_long_run_on_a_query_thread(site, q):
