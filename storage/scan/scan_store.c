@@ -99,22 +99,34 @@ static struct scan_store_field *find_field(struct scan_store *store, uint32_t co
     return field;
 }
 
-static uint64_t copy_string(struct bytes *into, const void *text, uint64_t place)
-{
-    uint32_t offset = (uint32_t)into->size, size = column_string_size(place);
+/* The places of the last string that was copied. A zeroed struct is valid. */
+struct last_copy {
+    uint64_t from, to;
+};
 
+/* A decoded column has each different string once, so a state that repeats is copied only once. */
+static inline uint64_t copy_string(struct bytes *into, const void *text, uint64_t place,
+                                   struct last_copy *last)
+{
+    uint32_t size = column_string_size(place);
+
+    if (place == last->from)
+        return last->to;
+    *last = (struct last_copy){place, column_string_make((uint32_t)into->size, size)};
     if (size > 0)
         bytes_put(into, (const char *)text + column_string_offset(place), size);
-    return column_string_make(offset, size);
+    return last->to;
 }
 
 static void append_strings(struct scan_store *store, struct scan_store_field *field,
                            const char *text, uint32_t rows)
 {
+    struct last_copy last = {0};
+
     for (uint32_t row = store->rows; row < store->rows + rows; row++) {
         uint64_t place = field->present[row] ? field->bits[row] : 0;
 
-        field->bits[row] = copy_string(&field->text, text, place);
+        field->bits[row] = copy_string(&field->text, text, place, &last);
         store->text_sizes[row] += column_string_size(place);
         store->text_bytes += column_string_size(place);
     }
@@ -178,6 +190,7 @@ enum err scan_store_gather(struct scan_store *store, uint32_t column, const uint
     uint64_t *restrict values = into->values;
     const uint8_t *from_present;
     const uint64_t *from_bits;
+    struct last_copy last = {0};
 
     if (field == NULL || field->bits == NULL)
         return ERR_OK;
@@ -199,7 +212,7 @@ enum err scan_store_gather(struct scan_store *store, uint32_t column, const uint
     }
     for (uint32_t i = 0; i < count && field->has_strings; i++) {
         if (from_present[order[i]])
-            values[i] = copy_string(&into->text, field->text.data, values[i]);
+            values[i] = copy_string(&into->text, field->text.data, values[i], &last);
     }
     return into->text.failed ? no_memory() : ERR_OK;
 }

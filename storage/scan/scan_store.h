@@ -23,7 +23,7 @@ struct scan_store {
     int64_t *ticks;
     uint32_t *ranks;
     uint32_t *text_sizes; /* The total size of the row's strings. */
-    uint64_t text_bytes;  /* The total size of all strings. */
+    uint64_t text_bytes;  /* At least the memory of all strings. */
 
     struct scan_store_field *fields; /* Owned: by column of the scan. */
     uint32_t field_count;

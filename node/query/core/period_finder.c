@@ -251,6 +251,16 @@ static inline enum err take_row(struct period_finder *finder, uint32_t row)
     return take_keys(finder, time_ns);
 }
 
+/* Whether a row has the same bits as the one before, whose value holds without a limit. Such a row
+ * changes nothing, and a device that is polled sends hardly any other. */
+static inline bool is_repeat(const struct period_finder *finder, uint32_t row)
+{
+    const struct points *key = finder->run->columns;
+
+    return row > 0 && finder->rule.key_count == 1 && finder->until_ns == INT64_MAX &&
+           key->present[row] && key->present[row - 1] && key->bits[row] == key->bits[row - 1];
+}
+
 /* Copy the values that the keys have in the run, which is about to go. */
 static enum err hold_keys(struct period_finder *finder)
 {
@@ -289,7 +299,7 @@ enum err period_finder_add(struct period_finder *finder, const struct row_run *r
                     run->count);
     }
     for (uint32_t row = 0; row < run->count && err == ERR_OK; row++)
-        err = take_row(finder, row);
+        err = is_repeat(finder, row) ? ERR_OK : take_row(finder, row);
     if (err == ERR_OK)
         err = hold_keys(finder);
     finder->run = NULL;
