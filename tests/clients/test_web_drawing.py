@@ -112,6 +112,12 @@ def test_w5_no_other_field_has_the_unit(browser, node, now):
     assert hover(browser, 0.5, ".panel:nth-child(3) .u-over", down=0.1) == ["temp", "55.85"]
 
 
+def test_only_a_counter_is_offered_as_its_increase(browser, node, now):
+    write(node, now, [(f"pump bar={37 + n % 10 / 10},daily={n % 100}", 3600 - 10 * n) for n in range(360)])
+    explore(browser, node, now, f"SELECT bar, daily FROM pump WHERE {IN_RANGE}")
+    assert browser.texts("#result button") == ["Chart the increase of daily"]
+
+
 def test_limits_have_their_own_labels_and_hide_no_peak(browser, node, now):
     write(node, now, [(f"boiler temp={220 + 10 * math.sin(age / 200):.2f},bar={2.2 + 0.1 * math.cos(age / 150):.4f}",
                        age) for age in range(0, 3600, 10)])

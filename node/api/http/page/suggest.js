@@ -71,12 +71,14 @@ function areStates(rows) {
   return texts.length > 0 && !texts.some(isLongText) && new Set(texts).size <= SAMPLE_ROWS * 0.4;
 }
 
-// Whether the lines of a field look like a counter, which may restart now and then.
+// Whether the lines of a field look like a counter. That may restart near zero, but hardly ever falls in another way.
 function isRising(lines) {
-  const steps = lines.flatMap(({points}) => points.flatMap(point => point.value ?? [])
-    .map((value, at, values) => value - values[at - 1]));
-  const rises = steps.filter(step => step > 0).length;
-  return rises > 2 && steps.filter(step => step < 0).length <= rises / 5;
+  const steps = lines.map(({points}) => points.flatMap(point => point.value ?? []))
+    .flatMap(values => values.slice(1).map((value, at) => [values[at], value]));
+  const rises = steps.filter(([from, to]) => to > from).length, falls = steps.filter(([from, to]) => to < from);
+  // The mean of the window in which it restarts lies between, so a restart may take two steps.
+  const restarts = falls.filter(([from, to]) => to >= 0 && to < from / 2).length;
+  return rises > 2 && falls.length <= Math.min(rises / 5, 2 * restarts + rises / 100);
 }
 
 // Buttons that switch the counters of a chart between their readings and their increase. `choose` gets the new choice.
