@@ -58,7 +58,7 @@ def test_states_are_bands_with_gaps_and_stable_colors(browser, node, now):
             assert (name, state) == ("filler.state id=b", odd)
             assert time.strftime("%H:%M:%S", time.gmtime(now - 1000)) in report
             assert browser.texts(".lanes b") == ["CLEAN", odd, "STOP"] and not browser.texts("img")
-            assert hover(browser, 0.5, ".lanes div", "id=c")[2] == "Last reported before this range"
+            assert hover(browser, 0.5, ".lanes div", "id=c")[2].startswith("Last reported at")
             shoot(browser, "states")
     assert hover(browser, 0.1, ".lanes div", "id=b") == ["filler.state id=b", "STOP"]
     assert hover(browser, 0.1)[0] == "filler.rate id=a"
@@ -72,6 +72,8 @@ def test_states_are_bands_with_gaps_and_stable_colors(browser, node, now):
     explore(browser, node, now, f"SELECT state FROM filler WHERE {IN_RANGE} GROUP BY run(state, 1m), *")
     assert painted(browser, "id=a", 0.1, 0.5, 0.7) == ["RUN", None, "RUN"]
     assert not hover(browser, 0.5, ".lanes div", "id=a")
+    explore(browser, node, now, RAW.format("filler"), (3600, 2000))
+    assert hover(browser, 0.9, ".lanes div", "id=b") == ["filler.state id=b", "RUN"], "it has reported since"
 
     write(node, now, [('mixer phase="KNEAD"', 600)])
     browser.open(node, "/#db=mill")

@@ -182,7 +182,8 @@ def test_completion(browser, site):
     for name in completed_functions(browser, "INFLUXQL_FUNCTIONS"):
         call = "count(stale(usage_user)),count(usage_user)" if name == "stale" else f"{name}()"
         response = site.nodes[0].post("/query?db=plant", f"q=SELECT+{call}+FROM+cpu".encode())[1]
-        assert ("series" if name in ("row", "stale") else "number of arguments") in str(response), (name, response)
+        expected = {"row": "series", "stale": "series", "duration": "GROUP BY run()"}.get(name, "number of arguments")
+        assert expected in str(response), (name, response)
 
 
 @pytest.mark.sweep
@@ -245,7 +246,7 @@ def test_plant_charts(browser, site):
         assert len(browser.texts(LEGEND)) == 3 and 0.3 < (line := browser.drawn()).count(None) / len(line) < 0.36
         browser.shoot(f"outage-{language}")
         browser.click("#schema .item", "on")
-        assert 0.3 < (line := browser.drawn()).count(None) / len(line) < 0.36
+        assert all(browser.drawn()), "a boolean holds until its next value"
         click("door")
         assert all(line := browser.drawn()), "a state that is reported on change has a gap"
         assert sum(bottom - top < 6 and 60 < top < 200 for top, bottom in filter(None, line)) == 0, "a slope"

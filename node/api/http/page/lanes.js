@@ -56,8 +56,8 @@ function drawBands(plot, {line: {reportedAt, points}, bands, colors}, y, height,
 }
 
 // For a tooltip at a time that is after the last report of a state or a step.
-const lastReportOf = ({reportedAt}, time) => !(reportedAt < time) ? [] : [make('span', {},
-  Number.isFinite(reportedAt) ? `Last reported at ${localSecond(reportedAt)}` : 'Last reported before this range')];
+const lastReportOf = ({reportedAt}, time) =>
+  reportedAt < time ? [make('span', {}, `Last reported at ${localSecond(reportedAt)}`)] : [];
 
 // `all` has the lanes, each {line, name, bands, colors}. `above` is how far they reach above uPlot's plotting area,
 // and `beside` how far their names reach to the left of it.

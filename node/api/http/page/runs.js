@@ -17,15 +17,16 @@ function runSelectionOf(q) {
   return selection && {...selection, maxAge};
 }
 
-// The second statement finds the last report of each series.
-function runsQuery({table, where, maxAge = '', tz = ''}, field, isText) {
+// The second statement finds the last report of each series, which may be outside the range.
+function runsQuery({table, where, tags, others, maxAge = '', tz = ''}, field, isText) {
   const rows = fromClause(table, where ? [where] : []) + '\n';
+  const timeless = others.filter(text => text && !/^"?time"?\s*[<>]/i.test(text)).map(text => `(${text}\n)`);
   const runs = `SELECT ${quote(field)} AS "#value", duration(1ms) AS "#ms" ${rows}` +
     `GROUP BY run(${quote(field)}${maxAge}), *`;
   return 'SELECT first_time("#ms") / 1000000, last_time("#ms") / 1000000, last("#ms"), ' +
     `${isText ? 'sum("#ms")' : 'min("#value"), last("#value"), max("#value")'} FROM (${runs}) ` +
     `GROUP BY time($interval), ${isText ? '"#value", ' : ''}* fill(none) ${tz};\n` +
-    `SELECT last(${quote(field)}) ${rows}GROUP BY * ${tz}`;
+    `SELECT last(${quote(field)}) ${fromClause(table, [...conditionsOf(tags), ...timeless])} GROUP BY * ${tz}`;
 }
 
 // ---- From windows to points ----
@@ -64,7 +65,7 @@ function stepsOfRuns([{values}], step) {
 
 // ---- Lines ----
 
-// A line for each series of a field. Its `reportedAt` is the time of its last row, if that is within the range.
+// A line for each series of a field. Its `reportedAt` is the time of its last row.
 async function runLines(source, span, selection, role, isText) {
   const q = runsQuery(selection, role.field, isText);
   const {series, latest, isCut, window} = await fitted(span, async own => {
@@ -81,7 +82,7 @@ async function runLines(source, span, selection, role, isText) {
   const label = labelOfColumn(selection, columns, at, isBetweenPeaks(selection, columns, at));
   return [...groupsOf(series, keyOf)].map(([key, own]) => ({
     ...lineOf(own[0].name, tagsOfSeries(own[0]), label, role, (isText ? bandsOfRuns : stepsOfRuns)(own, window)),
-    isState: true, isStepped: true, isText, step: span.step, reportedAt: reports.get(key) ?? -Infinity}));
+    isState: true, isStepped: true, isText, step: span.step, reportedAt: reports.get(key)}));
 }
 
 // The roles whose lines come from runs. The first or the most frequent text of a window is not the one that holds, and

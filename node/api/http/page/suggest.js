@@ -29,7 +29,14 @@ async function extentOf(source, selection) {
   return {count: newest.length, last, range: rangeAround(first, last)};
 }
 
-// A selector with the field's own name. The node decides what that is, and warns if several fields have it.
+// Whether a field of another table has this name too, as "b_c" of "a" has that of "c" of "a_b".
+async function isSharedName(source, table, name) {
+  const others = tables.filter(other => other != table && `${name}_`.startsWith(`${other}_`));
+  const fields = await Promise.all(others.map(other => fieldsOf(other, source)));
+  return others.some((other, at) => fields[at].some(([field]) => metricsOf(other, field).includes(name)));
+}
+
+// A selector with the field's own name. The node decides what that is, and refuses one that several fields have.
 async function selectorOf(source, {table, fields, tags}) {
   const matcher = (label, texts) => texts.length > 1 ? `${label}=~${JSON.stringify(texts.map(regexEscaped).join('|'))}`
     : `${label}=${JSON.stringify(texts[0])}`;
@@ -37,7 +44,8 @@ async function selectorOf(source, {table, fields, tags}) {
   const names = fields.length > 1 ? []
     : await prometheusList(source, 'label/__name__/values', {'match[]': `{${byField}}`});
   const name = metricsOf(table, fields[0]).find(name => names.includes(name));
-  const isUnique = name && !(await promql(source, `{${JSON.stringify(name)}}`, {to: 0}, Infinity))[0].messages.length;
+  const isUnique = name && !await isSharedName(source, table, name) &&
+    !(await promql(source, `{${JSON.stringify(name)}}`, {to: 0}, Infinity))[0].messages.length;
   const isPlain = isUnique && isClassic(name) && !/^(inf|nan)$/i.test(name);
   const matchers = [...isPlain ? [] : isUnique ? [JSON.stringify(name)] : byField,
     ...[...tags].map(([tag, values]) => matcher(labelOf(tag), values))];

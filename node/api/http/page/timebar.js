@@ -12,7 +12,8 @@ function borrowTimeBar(id, onchange) {
 function readRange() {
   if ($('range').value) return {last: $('range').value};
   const from = parseTime($('from').value), to = parseTime($('to').value);
-  if (Number.isNaN(from + to)) throw Error('The time range is invalid. Write times as 2026-03-31 14:05:00.');
+  if (Number.isNaN(from + to))
+    throw Error('The time range is invalid. Write times as 2026-03-31 14:05:00, with days that exist.');
   if (from >= to) throw Error('The time range is empty. Its start must be before its end.');
   return {from, to};
 }

@@ -147,10 +147,16 @@ async function promqlReadings(source, q, {to, step}, cellsMax) {
 
 // ---- Tiles ----
 
-// A number that wraps reads as two, so the style sheet shrinks it to fit. The title has the exact value.
+// A longer word would become too small to read, and wraps.
+const WORD_LENGTH_MAX = 22;
+
+// A number or a word that wraps reads as two, so the style sheet shrinks it to fit. Letters are wider than digits. The
+// title has the exact value.
 function figureOf(value, unit, decimals) {
-  const [text, prefix] = currentFigure(value, unit, decimals), figure = make('data', {title: value}, text);
-  if (typeof value != 'string') figure.style.setProperty('--characters', text.length);
+  const [text, prefix] = isString(value) ? [stateLabel(value), ''] : currentFigure(value, unit, decimals);
+  const figure = make('data', {title: value}, text);
+  const longest = Math.max(...text.split(' ').map(word => word.length));
+  figure.style.setProperty('--characters', isString(value) ? Math.min(1.1 * longest, WORD_LENGTH_MAX) : text.length);
   return [figure, make('small', {}, prefix + unit)];
 }
 
@@ -165,7 +171,7 @@ function tilesOf(all, {unit = '', decimals, stale_after: staleAfter = STALE_AFTE
   const names = shortNames(readings);
   const tiles = readings.map(({value}, at) => make('div', {class: 'tile'},
     make('span', {class: 'name'}, readings.length > 1 ? names[at] : ''),
-    make('div', {}, ...value === ENDED ? [make('data', {class: 'plain'}, 'unknown')]
+    make('div', {}, ...value === ENDED ? [Object.assign(figureOf('unknown', '')[0], {className: 'plain'})]
       : figureOf(value, unit && ownsUnit(readings[at]) ? unit : '', decimals)),
     make('b', {class: 'alarm'}), make('span', {class: 'age'})));
   const showAges = () => readings.forEach((reading, at) => {
