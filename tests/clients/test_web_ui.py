@@ -278,7 +278,7 @@ def test_plant_charts(browser, site):
     click("events")
     browser.see("#result", "Rows 1 to 216 of 216")
     browser.click("#schema .item", "text")
-    assert browser.texts("#result th") == ["time", "text", "id"]
+    assert browser.texts(".states span") == ["jam"]
     browser.run("SELECT temp, id FROM kiln")
     assert len(browser.texts(LEGEND)) == 3 and None in browser.drawn()
     browser.run("SELECT temp FROM kiln")
