@@ -66,6 +66,7 @@ static void restore(const struct rule_set *set, struct slice text)
 static void describe(struct rule_set *set, struct slice text)
 {
     struct rule_table table = {.resend_ms = 1};
+    const struct documents stored = {0};
     struct bytes out = {0};
     enum err err;
 
@@ -74,9 +75,9 @@ static void describe(struct rule_set *set, struct slice text)
         (void)(rule_rows_label(set, &set->rules[i], labels, 1, &(struct rule_labeling){0}, &out) ==
                ERR_OK);
     bytes_clear(&out);
-    err = rule_json_describe(&table, (struct slice){"\0\1d\0\0\0", 6}, &out);
+    err = rule_json_describe(&table, &stored, (struct slice){"\0\1d\0\0\0", 6}, &out);
     CHECK(err == ERR_OK || err == ERR_LIMIT);
-    err = rule_json_describe(&table, text, &out);
+    err = rule_json_describe(&table, &stored, text, &out);
     CHECK(err == ERR_OK || err == ERR_LIMIT || err == ERR_INVALID);
     bytes_fini(&out);
     rule_table_fini(&table);
