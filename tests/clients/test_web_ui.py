@@ -383,7 +383,7 @@ def test_foreign_page(browser, site):
                              f"http://{HOST}:{site.nodes[0].http}{path}")
 
     browser.open(site.nodes[1], "/health")  # Another port is another origin.
-    assert [fetch(path) for path in ("/ping", "/query?q=SHOW+DATABASES", "/page/status")] == ["204", "403", "hidden"]
+    assert {fetch(path) for path in ("/ping", "/query?q=SHOW+DATABASES", "/page/status")} == {"hidden"}
 
 
 @pytest.mark.sweep

@@ -171,7 +171,7 @@ FLEET = [fleet(f"fleet-{name}", f"-k '{files}'", PACKAGES) for name, files in (
 FOR_CLIENTS = "test agents arrow browser clients devices guest prometheus python rust spark targets webhooks"
 BROWSER_FILES = [f"tests/clients/test_{name}.py" for name in (
     "wall_display", "dashboards", "web_ui", "web_alarms", "web_alarm_cases", "web_charts", "web_drawing",
-    "web_panels", "web_states", "web_webhooks")]
+    "web_devices", "web_panels", "web_plant", "web_states", "web_webhooks")]
 CLIENTS = clusters("clients", "checked", "tests/clients", "not stock", purposes=FOR_CLIENTS)
 BROWSER = clusters("browser", "checked", " ".join(BROWSER_FILES), "sweep", purposes="test browser", wants=())
 OTHER_CLIENTS = clusters("other-clients", "checked", " --ignore ".join(["tests/clients", *BROWSER_FILES]),
