@@ -73,7 +73,7 @@ static inline int64_t native_next_value(const struct ArrowArray *array, int64_t 
         return end;
     for (; valid != NULL && at < end; at = (at | 7) + 1) {
         if (valid[at / 8] >> at % 8 != 0)
-            return at + __builtin_ctz(valid[at / 8] >> at % 8);
+            return at + __builtin_ctz((unsigned)valid[at / 8] >> at % 8);
     }
     return at;
 }
