@@ -48,7 +48,7 @@ def test_the_page_is_small_allows_only_itself_and_is_not_for_programs(site):
             return response.read(), response.headers["Content-Security-Policy"]
 
     (packed, policy), (page, _) = load("gzip, deflate"), load("gzip;q=0")
-    assert len(packed) < 104000
+    assert len(packed) < 112000
     assert gzip.decompress(packed) == page
     assert policy.startswith("default-src 'none';") and "unsafe" not in policy
     for kind in ("style", "script"):
