@@ -133,8 +133,8 @@ static enum err put_change(const struct cli_former *former, const struct cli_sta
     return err;
 }
 
-/* Raft takes two entries with the same index and term to be equal. The nodes may have been given
- * backups of different ages, so theirs get a term that the old site has not reached. */
+/* Raft takes two entries with the same index and term to be equal, but one machine may find the
+ * old name where another does not. So each has a term of its own, beyond those of the old site. */
 static enum err begin_term(const struct cli_copy *copy, const char *dir, uint64_t term)
 {
     struct log_record record = {.kind = LOG_TERM, .term = term};
@@ -169,7 +169,7 @@ enum err cli_former_add(const struct cli_former *former, const char *dir)
     if (err == ERR_OK && (level.failed || body.failed || entries.failed))
         err = err_set(ERR_NO_MEMORY, "no memory for the documents of the restored site");
     if (err == ERR_OK && former->is_replicated)
-        err = begin_term(former->copy, dir, state.end.term += TERM_STEP);
+        err = begin_term(former->copy, dir, state.end.term += TERM_STEP + former->copy->node);
     if (err == ERR_OK)
         err = cli_copy_log_append(former->copy, dir, state.end, bytes_slice(&entries));
     bytes_fini(&entries);

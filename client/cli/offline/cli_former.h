@@ -9,8 +9,7 @@
  *                     series. No later restore may therefore return to such a name. The document
  *                     has a u64 for each, its key_hash().
  *
- * INVARIANT  The entries have no time, so nodes that restore the same backup get the same log.
- * Thread     The main thread.
+ * Thread   The main thread.
  */
 #ifndef CLIENT_CLI_OFFLINE_CLI_FORMER_H
 #define CLIENT_CLI_OFFLINE_CLI_FORMER_H

@@ -353,6 +353,21 @@ static enum err prepare_revocations(struct restore *restore)
     return restore->copy.from[0] != NULL ? cli_revocations_check(revocations) : ERR_OK;
 }
 
+/* Each node gets every group here, and Raft needs a majority to have all that any of them has
+ * applied. Backups of different ages break that rule, so each backup has a recovery generation of
+ * its own, whose nodes trust no others. */
+static enum err leave_generation(struct restore *restore, const char *dir)
+{
+    struct cli_part *part = &restore->parts[0];
+    enum err err = part->map.version == 0 ? cli_part_scan(part) : ERR_OK;
+
+    restore->history.mapped = true;
+    restore->history.generation = (struct restart_generation){
+        .number = 1,
+        .id = key_hash(part->ends, part->group_count * sizeof *part->ends) ^ part->cluster};
+    return err == ERR_OK ? restart_report_save(&restore->history, disk_system(), dir, true) : err;
+}
+
 static enum err restore_site(struct restore *restore)
 {
     bool shares = restore->nodes.count > 0;
@@ -391,6 +406,8 @@ static enum err restore_site(struct restore *restore)
             target.partial);
     if (err == ERR_OK && shares)
         err = leave_command(restore, target.partial);
+    else if (err == ERR_OK && restore->revocations.is_replicated)
+        err = leave_generation(restore, target.partial);
     return cli_target_end(&target, err, false);
 }
 

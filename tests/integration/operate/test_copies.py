@@ -210,6 +210,36 @@ def test_copies_that_went_on_unnoticed_do_not_overwrite_who_has_more(site, count
     assert [len(list(node.dir.glob("set-aside-*/log"))) for node in site.nodes] == [0, 1, 1]
 
 
+def test_nodes_that_were_restored_from_different_backups_refuse_each_other(site, make_cluster, tmp_path):
+    """Two older backups could otherwise elect a leader that lacks what the newest one has applied."""
+    other = make_cluster(name="other", shards=2, settings="log: {file_bytes: 32MiB}\n")
+    for node, restored in zip(site.nodes, other.nodes):
+        write(node, 100 + node.number)
+        backup = tmp_path / f"backup-{node.number}"
+        must(node.run("backup", node.dir, backup))
+        must(millrace("restore", "--id", node.number, "--cluster", "other", backup, restored.dir))
+        restored.start()
+    newest = other.nodes[2]
+    wait_sees(newest, "parted", "parted", "good")
+    wait_until(lambda: "use --force" in recover(newest).stderr, newest.tail)
+    assert not any(node.readiness() for node in other.nodes)
+
+    wait_until(lambda: recover(newest, "--force").returncode == 0, newest.tail)
+    wait_whole(other, generation=2)
+    assert [rows(other, node, "any") for node in other.nodes] == [2000] * 3
+
+
+def test_an_empty_node_joins_a_site_that_was_restored_without_it(site, make_cluster, tmp_path):
+    other = make_cluster(name="other", shards=2, settings="log: {file_bytes: 32MiB}\n")
+    must(site.nodes[0].run("backup", site.nodes[0].dir, tmp_path / "backup"))
+    for node in other.nodes[:2]:
+        must(millrace("restore", "--id", node.number, "--cluster", "other", tmp_path / "backup", node.dir))
+    for node in other.nodes:
+        node.start()
+    wait_whole(other, generation=1)
+    assert [rows(other, node, "any") for node in other.nodes] == [500] * 3
+
+
 def test_a_writer_continues_after_a_recovery(site):
     """It has IDs of series, which the site may have lost and given to others."""
     a = site.nodes[0]
