@@ -4,7 +4,7 @@
     report.py                   build the release, measure every section, and write the three files
     report.py --resume          the same, but only the sections that lack a result for this commit
     report.py --only NAME...    measure these sections again, and keep the results of the others
-    report.py --alone NAME      measure transactions, tsbs, shapes, latency, mixed or jobs; replace its passages
+    report.py --alone NAME      measure one of the sections in report_page.ALONE, and replace its passages
     report.py --render          write the files from the saved results, without measuring
     report.py --trial BIN DIR   try any of the above with short runs and the programs in BIN; write only into DIR
 
@@ -26,6 +26,7 @@ from typing import Any, Iterable
 import report_page
 from queries.loads import LOADS
 from report_jobs import JOBS_SECTION
+from report_lasting import LASTING
 from report_latency import LATENCY
 from report_text import PEERS
 from report_tsbs import TSBS
@@ -34,9 +35,10 @@ HERE = pathlib.Path(__file__).resolve().parent
 ROOT = HERE.parents[1]
 ARROW_PYTHON = ROOT / "build/arrow/bin/python"
 PAGE, QUERIES, README = OUTPUTS = "docs/reference/benchmarks.md", "docs/reference/benchmarks.csv", "README.md"
-SECTIONS = [*report_page.WRITES, TSBS, report_page.MIXED, "failover", "quiet", *LOADS, LATENCY, JOBS_SECTION, "disk"]
+SECTIONS = [LASTING, *report_page.WRITES, TSBS, report_page.MIXED, "failover", "quiet", *LOADS, LATENCY, JOBS_SECTION,
+            "disk"]
 # The sections that need only some of the peers.
-PEERS_ALONE: dict[str, Iterable[str]] = {report_page.TRANSACTIONS: [], report_page.MIXED: [], LATENCY: [],
+PEERS_ALONE: dict[str, Iterable[str]] = {LASTING: [], report_page.TRANSACTIONS: [], report_page.MIXED: [], LATENCY: [],
                                          JOBS_SECTION: ["prometheus"]}
 SIZE, TRIAL_SIZE = {"seconds": 10, "warmup": 2, "scale": 3}, {"seconds": 1, "warmup": 1, "scale": 1}
 

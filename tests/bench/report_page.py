@@ -9,10 +9,10 @@ from typing import Any, NamedTuple, Sequence, Union
 
 from queries.loads import LOADS
 from report_jobs import JOBS_SECTION, Jobs
+from report_lasting import LASTING, Lasting
 from report_latency import LATENCY, Latency
 from report_text import (MARGIN, OWN, PEERS, SINGLE, TITLES, WRITE_TITLES, Block, Contest, Table, caption, extremes,
-                         listed, markdown, marked, ms, number, ranked, rate, replaced, score, with_headline,
-                         with_section)
+                         listed, markdown, marked, ms, number, ranked, rate, replaced, score, with_section)
 from report_tsbs import TSBS, Tsbs
 
 LOSSES_SHOWN = 5
@@ -33,7 +33,6 @@ QUERY_PEERS = ("victoria", "prometheus", "influxdb", "duckdb")
 
 POSTS = "--protocol http --connections 4 --batch 1000"
 DEVICES = "--protocol mqtt --workload devices --connections 64"
-HEADLINE = Workload("Native messages, 500 in flight", "--benchmark")
 REMOTE = "--protocol remote-write --workload metrics --batch 1000"
 LINES = "--protocol http --connections 1 --batch 1000 --rate 20000"
 DURING_FAULTS = "--rate 5000 --batch 50 --series 1000"
@@ -46,7 +45,8 @@ QUERY_KINDS = "latest", "chart", "overview"
 
 # By section: its peers and its workloads.
 WRITES: dict[str, tuple[Sequence[str], list[Workload]]] = {
-    TRANSACTIONS: ((), [HEADLINE, Workload("The same as text", "--benchmark --text-rows"),
+    TRANSACTIONS: ((), [Workload("Native messages, 500 in flight", "--benchmark"),
+                        Workload("The same as text", "--benchmark --text-rows"),
                         Workload("The same on all nodes", "--benchmark --placement spread"),
                         Workload("The same, 100 in each write", "--benchmark --batch 100"),
                         Workload("`millrace_messages_send()`", "--benchmark --protocol library-messages"),
@@ -119,7 +119,6 @@ class Transactions:
 
     def __init__(self, setup: dict[str, Any], figures: dict[str, Any]) -> None:
         self.setup, self.figures = setup, figures
-        self.target = f"{figures[HEADLINE.title][OWN]['target_rows_per_s'] / 1e6:g} million"
 
     def table(self) -> Table:
         rows = [["Workload", "Rows", "Values", "Slowest second", "P99", "Longest wait", "Rows on one node", OPTIONS]]
@@ -136,30 +135,19 @@ class Transactions:
         seconds, warmup = past_first_seal(TRANSACTIONS, setup["seconds"], setup["warmup"])
         return [
             "## Transactions",
-            f"""A transaction is a [message](../write/c-library.md#single-row-messages) of one row with one value, which
-            is acknowledged on its own after an fsync on two of three nodes. The target is {self.target} a second. Each
-            workload runs on a new site for {seconds} s, after a warm-up of {warmup} s that outlasts the wait for the
-            first seal. Every row is then read back. Only the column *Rows on one node* is of a site without
-            replicas.""",
+            f"""These shorter runs compare the ways to send transactions. Each has a new site and lasts {seconds} s,
+            after a warm-up of {warmup} s that outlasts the wait for the first seal. Every row is then read back. Only
+            the column *Rows on one node* is of a site without replicas.""",
             self.table(), caption(setup),
-            """The load generator's own 64 connections send the messages to 10,000 series, with 32,000 in flight.
-            They send binary rows, or text.
-            They go to the leader, except with `--placement spread` and MQTT, where
-            the followers forward two thirds of the rows. With one in flight, each message waits for a whole commit.
-            `millrace_messages_send()` is called by one thread, with 32,000 in flight. The last workload is not made of
-            transactions: two clients send batches of 10,000 rows to 100,000 series, and each row has ten values."""]
-
-    def headline(self) -> str:
-        setup, found = self.setup, self.figures[HEADLINE.title][OWN]
-        return f"""- **{number(found['acknowledged_rows_per_s'] / 1e6)} million transactions a second**, on three nodes
-            that share {setup['cores']} ({setup['processor'].split(',')[0]}) with their clients. Each is one row,
-            acknowledged after an fsync on a quorum, with 32,000 in flight. Our target is {self.target}."""
+            """With `--placement spread` and MQTT, the followers forward two thirds of the rows. With one in flight on
+            each connection, a message waits for a whole commit. The last workload is not made of transactions: two
+            clients send batches of 10,000 rows to 100,000 series, and each row has ten values."""]
 
     def page(self, text: str) -> str:
         return with_section(text, self.section())
 
     def readme(self, text: str) -> str:
-        return with_headline(text, "transactions a second", self.headline())
+        return text
 
 
 class Shapes:
@@ -231,8 +219,9 @@ class Mixed:
         return text
 
 
-ALONE: dict[str, Union[type[Transactions], type[Tsbs], type[Shapes], type[Latency], type[Mixed], type[Jobs]]] = {
-    TRANSACTIONS: Transactions, TSBS: Tsbs, SHAPES: Shapes, LATENCY: Latency, MIXED: Mixed, JOBS_SECTION: Jobs}
+ALONE: dict[str, type[Union[Lasting, Transactions, Tsbs, Shapes, Latency, Mixed, Jobs]]] = {
+    LASTING: Lasting, TRANSACTIONS: Transactions, TSBS: Tsbs, SHAPES: Shapes, LATENCY: Latency, MIXED: Mixed,
+    JOBS_SECTION: Jobs}
 
 
 class Report:
@@ -404,8 +393,8 @@ class Report:
             day then takes more than the table shows."""]
 
     def page(self) -> str:
-        first, tsbs, shapes, latency, mixed, jobs = (passage.section() for passage in self.alone.values())
-        return markdown([*self.environment(), *first, *tsbs, *self.writes(), *shapes, *self.failover(),
+        lasting, short, tsbs, shapes, latency, mixed, jobs = (passage.section() for passage in self.alone.values())
+        return markdown([*self.environment(), *lasting, *short, *tsbs, *self.writes(), *shapes, *self.failover(),
                          *self.quiet_site(), *self.query_times(), *latency, *mixed, *jobs, *self.disk_space()])
 
     def queries_csv(self) -> str:

@@ -10,6 +10,7 @@ from typing import Any, Callable
 
 from queries.loads import LOADS
 from report_jobs import JOBS_SECTION
+from report_lasting import LASTING
 from report_latency import LATENCY
 from report_page import MIXED, SHAPES, WRITES
 from report_tsbs import TSBS
@@ -19,7 +20,7 @@ from .latency import latency
 from .query_times import query_times
 from .servers import Plan
 from .tsbs import tsbs
-from .writes import failover, mixed, quiet, rates, shapes
+from .writes import failover, lasting, mixed, quiet, rates, shapes
 
 
 def jobs(plan: Plan) -> dict[str, Any]:
@@ -34,7 +35,7 @@ def jobs(plan: Plan) -> dict[str, Any]:
 SECTIONS: dict[str, Callable[[Plan], dict[str, Any]]] = {
     **{name: functools.partial(rates, name) for name in WRITES}, SHAPES: shapes, TSBS: tsbs, MIXED: mixed,
     JOBS_SECTION: jobs, LATENCY: latency, "failover": failover, "quiet": quiet, "disk": disk,
-    **{name: functools.partial(query_times, name) for name in LOADS}}
+    LASTING: lasting, **{name: functools.partial(query_times, name) for name in LOADS}}
 
 
 def main() -> None:

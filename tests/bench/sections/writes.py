@@ -16,6 +16,7 @@ from harness import TIMEOUT, must, run, wait_until
 from harness.programs import overridden
 from peers.usage import memory_mib, usage_of
 from queries.servers import Request, Server
+from report_lasting import WRITERS, duration_s
 from report_page import (DURING_FAULTS, FAULTS, LINES, MIXED_LOADS, QUIET, SHAPES, SPARSE, TRANSACTIONS, WITH_QUERIES,
                          WRITES, past_first_seal)
 from report_text import OWN, SINGLE
@@ -30,7 +31,7 @@ def load(plan: Plan, address: Sequence[object], flags: str, seconds: float) -> F
     with tempfile.NamedTemporaryFile("r") as file:
         words = overridden(*address, *flags.split(), "--duration", seconds, "--json", file.name)
         print(must(run(plan.programs / "millrace-loadgen", *words, stderr=subprocess.STDOUT,
-                       timeout=seconds + 2 * TIMEOUT)))
+                       timeout=4 * seconds + 2 * TIMEOUT)))
         summary: Figures = json.load(file)
     assert not summary["errors"], f"{flags}: {summary['errors']}"
     assert not summary.get("verify", {}).get("surplus"), f"{flags}: rows were applied twice"
@@ -75,6 +76,17 @@ def rates(section: str, plan: Plan) -> Figures:
     plan = plan._replace(seconds=seconds, warmup=warmup)
     return {workload.title: {name: rate_of(plan, name, workload.flags) for name in (OWN, SINGLE, *installed(*peers))}
             for workload in workloads}
+
+
+def lasting_rate(plan: Plan, flags: str) -> Figures:
+    with managed_site(plan.programs) as site:
+        summary = load(plan, site.address, f"{flags} --verify", duration_s(plan.seconds))
+        return summary | {what: int(site.cluster.nodes[0].metric(f"millrace_segment_{what}_total"))
+                          for what in ("sealed", "compacted")}
+
+
+def lasting(plan: Plan) -> Figures:
+    return {title: lasting_rate(plan, flags) for title, flags in WRITERS.items()}
 
 
 def mixed(plan: Plan) -> Figures:

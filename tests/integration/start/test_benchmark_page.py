@@ -20,22 +20,34 @@ def passages(monkeypatch):
     return page.Transactions(SETUP, {title: sites for title, _ in page.WRITES[page.TRANSACTIONS][1]})
 
 
-def test_only_the_passages_on_transactions_change(passages, tmp_path):
+def test_the_headline_has_both_sustained_rates(passages, tmp_path):
+    module = importlib.import_module("report_lasting")
+    found = SUMMARY | {"verify": {"read": 740_740_200}, "sealed": 1234, "compacted": 56}
+    lasting = module.Lasting(SETUP, {module.GENERATOR: found, module.LIBRARY: found | {"acknowledged_rows_per_s": 2e6}})
     old_page, old_readme = (ROOT / check_figures.PAGE).read_text(), (ROOT / "README.md").read_text()
-    page, readme = passages.page(old_page), passages.readme(old_readme)
-    assert (passages.page(page), passages.readme(readme)) == (page, readme)
-    for old, new, start, end in ((old_page, page, "## Transactions", "## TSBS"),
+    page, readme = lasting.page(old_page), lasting.readme(old_readme)
+    assert (lasting.page(page), lasting.readme(readme)) == (page, readme)
+    for old, new, start, end in ((old_page, page, "\n## ", "## Transactions"),
                                  (old_readme, readme, "\n- **", "- **In [TSBS]")):
         assert (old.split(start)[0], old.split(end)[1]) == (new.split(start)[0], new.split(end)[1])
-    assert "| `millrace_messages_send()` | 1.23 M/s | 2.47 M/s | 777 k/s | 55 ms | 99 ms | 3 M/s | `--benchmark" in page
-    assert "for 20 s, after a warm-up of 12 s" in " ".join(page.split())
-    assert "*7 cores (Chip 3000, model 9); commit 0123abcd, on 2030-01-01.*" in page
-    for words in "Our target is 1.2 million.", "**1.23 million transactions a second**", "7 cores (Chip 3000)":
+    assert "| `millrace_messages_send()` | 2 M/s | 777 k/s | 55 ms | 99 ms | 740,740,200 | 1,234 | 56 |" in page
+    for words in ("**1.23 million transactions a second for 10 minutes**", "2 million through the C library",
+                  "7 cores (Chip 3000)"):
         assert words in " ".join(readme.split())
     (tmp_path / check_figures.PAGE).parent.mkdir(parents=True)
     (tmp_path / check_figures.PAGE).write_text(page)
     (tmp_path / "README.md").write_text(readme)
     assert check_figures.check(tmp_path, tmp_path) == (2, [])
+
+
+def test_only_the_passage_on_transactions_changes(passages):
+    old = (ROOT / check_figures.PAGE).read_text()
+    new = passages.page(old)
+    start, end = "## Transactions", "## TSBS"
+    assert (old.split(start)[0], old.split(end)[1]) == (new.split(start)[0], new.split(end)[1])
+    assert "| `millrace_messages_send()` | 1.23 M/s | 2.47 M/s | 777 k/s | 55 ms | 99 ms | 3 M/s | `--benchmark" in new
+    assert "lasts 20 s, after a warm-up of 12 s" in " ".join(new.split())
+    assert "*7 cores (Chip 3000, model 9); commit 0123abcd, on 2030-01-01.*" in new
 
 
 def test_only_the_passage_on_many_tables_changes(passages):
