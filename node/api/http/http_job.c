@@ -8,7 +8,7 @@
  * A query should stop when its client disconnects. But until something is sent to it, a client that
  * has closed the connection cannot be told from one that has only shut down its sending side. So
  * while no piece is ready, such a client is sent the one byte that would come next in any case, and
- * the job ends if that resets the connection. A job that changes data is not probed, and runs on.
+ * the job ends if that resets the connection. A job that changes data is not probed.
  */
 #include <stdio.h>
 
