@@ -97,13 +97,12 @@ int cli_influxql_promql(struct millrace *m, const char *text, const struct millr
     return print_response("query", code, cursor, sheet);
 }
 
-enum err cli_influxql_promql_warnings(const char *command, const char *prefix, struct millrace *m,
-                                      const char *text, const struct millrace_query *options)
+/* Like print_response(), but print only the warnings. */
+static enum err print_warnings(const char *command, const char *prefix, enum millrace_code code,
+                               struct millrace_cursor *cursor)
 {
-    struct millrace_text_options with = text_options(options);
-    struct millrace_cursor *cursor = NULL;
     struct statement_item item;
-    enum err err = (enum err)millrace_promql(m, text, 0, options->to_ns, 0, &with, &cursor);
+    enum err err = (enum err)code;
 
     while (err == ERR_OK && (err = next_item(cursor, &item)) == ERR_OK) {
         if (item.kind == STATEMENT_WARNING)
@@ -111,6 +110,26 @@ enum err cli_influxql_promql_warnings(const char *command, const char *prefix, s
     }
     millrace_cursor_close(cursor);
     return err == ERR_END ? ERR_OK : err;
+}
+
+enum err cli_influxql_promql_warnings(const char *command, const char *prefix, struct millrace *m,
+                                      const char *text, const struct millrace_query *options)
+{
+    struct millrace_text_options with = text_options(options);
+    struct millrace_cursor *cursor = NULL;
+    enum millrace_code code = millrace_promql(m, text, 0, options->to_ns, 0, &with, &cursor);
+
+    return print_warnings(command, prefix, code, cursor);
+}
+
+void cli_influxql_warnings(const char *command, struct millrace *m, const char *text,
+                           const struct millrace_query *options)
+{
+    struct millrace_text_options with = text_options(options);
+    struct millrace_cursor *cursor = NULL;
+    enum millrace_code code = millrace_influxql(m, text, &with, &cursor);
+
+    (void)print_warnings(command, "warning: ", code, cursor);
 }
 
 int cli_influxql(struct millrace *m, const char *text, const struct millrace_query *options,

@@ -38,6 +38,10 @@ MUST_CHECK enum err cli_influxql_fetch(struct millrace *m, const char *text,
 /** Read the next `count` cells from such items. Returns false if there are no more. */
 bool cli_influxql_row(struct reader *items, struct statement_item *cells, size_t count);
 
+/** Run statements, print only their warnings, and ignore any error. */
+void cli_influxql_warnings(const char *command, struct millrace *m, const char *text,
+                           const struct millrace_query *options);
+
 /** Evaluate PromQL at the options' `to_ns`, and print only the warnings, each
  * after `prefix`. */
 MUST_CHECK enum err cli_influxql_promql_warnings(const char *command, const char *prefix,

@@ -14,6 +14,7 @@
 
 #include "client/cli/common/cli_select.h"
 #include "client/cli/data/cli_data.h"
+#include "client/cli/data/cli_influxql.h"
 #include "client/cli/output/cli_print.h"
 #include "client/cli/output/cli_rows.h"
 #include "client/millrace_changes.h"
@@ -45,7 +46,7 @@ static const char usage[] =
     "  millrace tail --db plant --name archive --all --once --format jsonl >> plant.jsonl\n"
     "\n" CLI_EXIT_HELP;
 
-enum { COMMIT_EVERY_MS = 1000, RETRY_MS = 1000, SLEEP_MS_MAX = 100 };
+enum { COMMIT_EVERY_MS = 1000, RETRY_MS = 1000, SLEEP_MS_MAX = 100, TABLE_CHECK_MS = 5000 };
 
 struct tail {
     struct cli_select select;
@@ -139,6 +140,18 @@ static void report_new_position(const struct tail *tail)
                   tail->name, plural(state->skipped_values, "stored value").text);
 }
 
+/* The table may be yet to come, or be misspelled. A query then warns, and names a similar one. If
+ * that query fails, the feed may still work, and reports its own errors. */
+static void report_unknown_table(const struct tail *tail)
+{
+    const struct millrace_query options = {.timeout_ms = TABLE_CHECK_MS};
+    char statement[CLI_INFLUXQL_NAME_SIZE + 64];
+
+    (void)snprintf(statement, sizeof statement, "SELECT row() FROM %s ORDER BY time DESC LIMIT 1",
+                   cli_influxql_name(tail->select.table).text);
+    cli_influxql_warnings("tail", tail->m, statement, &options);
+}
+
 static void report_loss(struct tail *tail)
 {
     if (tail->lost || !millrace_changes_state(tail->feed)->lost)
@@ -209,6 +222,8 @@ static int follow(struct tail *tail)
     if (got != MILLRACE_OK)
         return cli_failed("tail", tail->m, got);
     report_new_position(tail);
+    if (tail->select.table != NULL)
+        report_unknown_table(tail);
     sigaction(SIGINT, &action, NULL);
     sigaction(SIGTERM, &action, NULL);
     tail->printer.out = stdout;

@@ -127,6 +127,23 @@ def test_a_live_feed_survives_its_leader_and_yields_to_another_reader(site, tmp_
     site.wait_ready()
 
 
+def test_an_unknown_table_gives_a_warning_and_its_later_rows(site, tmp_path):
+    write(site, "typo", ["pump a=1i 1"])
+    known = site.run("tail", "--db", "typo", "--table", "pump", "--all", "--once")
+    assert (must(known), known.stderr) == ("pump a=1i 1\n", "")
+    unknown = site.run("tail", "--db", "typo", "--table", "Pump", "--all", "--once")
+    assert must(unknown) == "" and unknown.stderr.startswith("millrace tail: warning: ")
+    assert '"Pump"' in unknown.stderr and '"pump"' in unknown.stderr
+    output = tmp_path / "rows"
+    with output.open("w") as file, follow(site, "typo", "--table", "Pump", stdout=file) as reader:
+        try:
+            assert reader.stderr.readline() == unknown.stderr
+            write(site, "typo", ["Pump a=2i 2"])
+            wait_until(lambda: output.read_text() == "Pump a=2i 2\n", output.read_text)
+        finally:
+            reader.kill()
+
+
 def test_a_position_that_went_with_its_database_says_that_it_is_new(site):
     def run(*arguments):
         result = site.run("tail", "--db", "again", "--name", "archive", "--once", *arguments)
