@@ -16,7 +16,8 @@
 #include "storage/base/bytes.h"
 #include "storage/base/types.h"
 
-#define RANGE_LABELS_NAME "__name__"
+#define RANGE_LABELS_NAME        "__name__"
+#define RANGE_LABELS_TEMPORALITY "temporality" /* Its value "delta" marks the deltas of OTLP. */
 
 enum {
     RANGE_NAME_CAPACITY = 2 * NAME_SIZE_MAX + 3

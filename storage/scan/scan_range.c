@@ -7,6 +7,7 @@
 #include "storage/base/clk.h"
 #include "storage/base/integers.h"
 #include "storage/catalog/catalog_keys.h"
+#include "storage/catalog/catalog_tags.h"
 #include "storage/range/range_fold.h"
 #include "storage/range/range_labels.h"
 #include "storage/range/range_row.h"
@@ -112,6 +113,22 @@ static enum err take_encoded(const struct evaluation *own, struct slice *ret_lab
     return own->encoded.failed ? err_set(ERR_NO_MEMORY, "scan: no memory for labels") : ERR_OK;
 }
 
+/* Whether the series is plainly in the group without labels. PromQL's sum(rate(x[5m])) groups by
+ * the temporality to find deltas, and must not pay for the keys of all other series. */
+static bool is_ungrouped(struct evaluation *own)
+{
+    const struct query *query = own->regions.query;
+    struct slice value;
+
+    if (query->but || query->group_count > 1)
+        return false;
+    return query->group_count == 0 ||
+           (strcmp(query->group_by[0], RANGE_LABELS_TEMPORALITY) == 0 &&
+            catalog_tags_get(own->regions.decode.snapshot->series, own->id, query->group_by, 1,
+                             own->labels.text, &value) == ERR_OK &&
+            value.size == 0);
+}
+
 static enum err find_labels(struct evaluation *own, const char *name, struct slice *ret_labels)
 {
     const struct query *query = own->regions.query;
@@ -120,8 +137,8 @@ static enum err find_labels(struct evaluation *own, const char *name, struct sli
     struct slice key;
 
     *ret_labels = (struct slice){"", 0};
-    if (only_group && query->group_count == 0 && !query->but)
-        return ERR_OK; /* There is one group. */
+    if (only_group && is_ungrouped(own))
+        return ERR_OK;
     key = catalog_keys_get(&own->keys, own->regions.decode.snapshot->series, own->id);
     bytes_clear(&own->encoded);
     if (!only_group && !query->range.classic && range_labels_encode_plain(name, key, &own->encoded))

@@ -418,3 +418,40 @@ def test_stored_settings_separate_scopes_and_fit_histograms(make_cluster):
     assert export(site, "apart", scopes) == (0, "")
     assert read(site, "apart") == {labels("m", otel_scope_name=name): [(NOW, bits(value))]
                                    for value, name in enumerate("ab")}
+
+
+def test_counter_functions_refuse_deltas_wherever_they_are_computed(site):
+    def loaves(oven, kind, values, **more):
+        points = [point(NOW - 60_000 * age, {"oven": oven, **more}, asInt=value)
+                  for age, value in zip((2, 1, 0), values)]
+        return metric("loaves", "sum", points, aggregationTemporality=kind)
+
+    def responses(expression):
+        end = NOW // 1000
+        for path, times in (("query", {"time": end}), ("query_range", {"start": end - 60, "end": end, "step": 60})):
+            form = urllib.parse.urlencode({"db": "increments", "query": expression, **times})
+            yield json.loads(wire.send(site.nodes[0].http, f"/api/v1/{path}?{form}").body)
+
+    def values(expression):
+        return [(each["metric"], float(each["value"][1])) for each in query(site, "increments", expression)]
+
+    assert export(site, "increments", request([
+        loaves("a", 1, (5, 3, 4)), loaves("b", 2, (0, 600, 1200)),
+        loaves("c", 2, (0, 1200, 2400), temporality="cumulative")], OVEN)) == (0, "")
+    many = ", ".join(f"l{n}" for n in range(32))
+    for function in ("rate", "irate", "increase", "resets"):
+        for shape in ("F(loaves[5m])", "sum(F(loaves[5m]))", "max by (job) (F(loaves[5m]))", "topk(1, F(loaves[5m]))",
+                      "sum by (temporality) (F(loaves[5m]))", "sum without (oven, temporality) (F(loaves[5m]))",
+                      f"sum by ({many}) (F(loaves[5m]))", "F(loaves[5m] @ end())", "F((loaves)[5m:1m])",
+                      'sum(F({__name__=~"loaves|target_info"}[5m]))', "max_over_time(F(loaves[5m])[1h:100ms])"):
+            for response in responses(shape.replace("F", function)):
+                error = response.get("error", "")
+                assert f'{function} needs a counter, but "loaves"' in error and "sum_over_time" in error, shape
+
+    counters = 'irate(loaves{temporality!="delta"}[5m])'
+    assert values(f"sum({counters})") == [({}, 30)]
+    assert values(f"sum without (oven, temporality, job, instance) ({counters})") == [({}, 30)]
+    assert values(f"sum by (temporality) ({counters})") == [({}, 10), ({"temporality": "cumulative"}, 20)]
+    assert [value for _, value in values(f"topk(1, {counters})")] == [20]
+    assert values('sum(sum_over_time(loaves{oven="a"}[5m]))') == [({}, 12)]
+    assert len(values("rate(sum_over_time(loaves[5m])[5m:1m])")) == 3

@@ -336,6 +336,22 @@ static bool expects_second(const struct frame *frame)
     return true;
 }
 
+/* Return the function that takes the stored samples of a frame's selector for a counter, if any.
+ * A subquery of a bare selector only repeats those samples. */
+static enum promql_function counter_function_of(const struct frame *frame)
+{
+    enum promql_function function;
+
+    while (frame->parent != NULL &&
+           (frame->op.node->kind == PROMQL_SELECTOR || frame->op.node->kind == PROMQL_SUBQUERY))
+        frame = frame->parent;
+    function = frame->op.node->function;
+    return function == PROMQL_FN_RATE || function == PROMQL_FN_IRATE ||
+                   function == PROMQL_FN_INCREASE || function == PROMQL_FN_RESETS
+               ? function
+               : PROMQL_FN_NONE;
+}
+
 /* All operands have been evaluated. Start the load if the operator has a selector, and otherwise
  * its passes. */
 static enum err end_operands(struct promql_eval *eval, struct job_env *env)
@@ -356,6 +372,7 @@ static enum err end_operands(struct promql_eval *eval, struct job_env *env)
     frame->stage = LOADING;
     err = promql_fetch_spec(op, frame->parent != NULL ? &frame->parent->op : NULL, &frame->spec);
     frame->spec.expects_second = expects_second(frame);
+    frame->spec.counter_function = counter_function_of(frame);
     return err != ERR_OK ? err : promql_load_new(env, &eval->source, &frame->spec, &eval->load);
 }
 

@@ -46,6 +46,9 @@ struct promql_load_spec {
     /* The caller will load about as much again while it holds the set. If the two are unlikely to
      * fit, the load then fails with ERR_LIMIT as soon as it knows its number of series. */
     bool expects_second;
+    /* The function that takes the series for counters, or PROMQL_FN_NONE. With one, a series that
+     * has the label temporality="delta" fails the load with ERR_INVALID. */
+    enum promql_function counter_function;
 };
 
 struct promql_loaded {
