@@ -29,8 +29,11 @@ static double span_of(int64_t from_ns, int64_t to_ns)
 static struct counter_rise rise_of(const struct counter *counter, struct counter_point from,
                                    struct counter_point to)
 {
-    return (struct counter_rise){value_of(counter, points_minus(counter->type, to.bits, from.bits)),
-                                 span_of(from.time_ns, to.time_ns)};
+    double size = value_of(counter, points_minus(counter->type, to.bits, from.bits));
+
+    if (counter->type == FIELD_INT && exact_overflows(ROW_FILTER_SUBTRACT, to.bits, from.bits))
+        size = value_of(counter, to.bits) - value_of(counter, from.bits);
+    return (struct counter_rise){size, span_of(from.time_ns, to.time_ns)};
 }
 
 /* What the counter would count in a gap between two readings, going by one rise. */

@@ -180,6 +180,31 @@ static void run_floats(enum arith_op op, const struct points *x, const struct po
     points_drop_nans(out, count);
 }
 
+static void mark_overflows(enum arith_op op, const uint64_t *x, const uint64_t *y, uint32_t count,
+                           uint8_t *present)
+{
+    enum row_filter_op step =
+        op == ARITH_ABS ? ROW_FILTER_ABS : (enum row_filter_op)(ROW_FILTER_ADD + (int)op);
+
+    if ((op > ARITH_MULTIPLY && op != ARITH_ABS) || !exact_any_overflows(step, x, y, count))
+        return;
+    for (uint32_t i = 0; i < count; i++) {
+        if (present[i] && exact_overflows(step, x[i], y[i]))
+            present[i] = POINTS_OVERFLOW;
+    }
+}
+
+static void pass_overflows(const struct points *from, const struct points *other, uint32_t count,
+                           uint8_t *present)
+{
+    if (!points_have_overflow(from, 0, count))
+        return;
+    for (uint32_t i = 0; i < count; i++) {
+        if (from->present[i] == POINTS_OVERFLOW && other->present[i])
+            present[i] = POINTS_OVERFLOW;
+    }
+}
+
 static void run_integers(enum arith_op op, const uint64_t *x, const uint64_t *y, uint32_t count,
                          uint64_t *restrict out)
 {
@@ -218,13 +243,19 @@ void arith_run(enum arith_op op, const struct points *left, const struct points 
         to.present[i] = (type != 0) & (x.present[i] != 0) & (y.present[i] != 0);
     for (uint32_t i = 0; type != FIELD_FLOAT && divides && i < count; i++)
         to.present[i] &= y.bits[i] != 0;
-    if (type == FIELD_FLOAT)
+    if (type == FIELD_FLOAT) {
         run_floats(op, &x, &y, count, &to);
-    else if (type == FIELD_INT)
+    } else if (type == FIELD_INT) {
+        mark_overflows(op, x.bits, y.bits, count, to.present);
         run_integers(op, x.bits, y.bits, count, to.bits);
+    }
     for (uint32_t i = 0; type == FIELD_UINT && i < count; i++) {
         if (to.present[i])
             to.present[i] = of_unsigned(op, &x, &y, i, &to.bits[i]);
+    }
+    if (type != 0) {
+        pass_overflows(&x, &y, count, to.present);
+        pass_overflows(&y, &x, count, to.present);
     }
     points_clear_nulls(&to, count);
 }

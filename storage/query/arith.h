@@ -2,8 +2,8 @@
  * arith.h - operators and mathematical functions over runs of typed values.
  *
  * TYPES    The result is a float if an operand is, or else unsigned if an operand is. Signed
- *          integers wrap around, as in InfluxDB, and their quotient is a float. Unsigned results do
- *          not wrap (points.h), and their quotient is an integer. abs, floor, ceil and round keep
+ *          integers can overflow, and their quotient is a float. Unsigned results change their type
+ *          instead (points.h), and their quotient is an integer. abs, floor, ceil and round keep
  *          the type, and the other functions return floats. & | ^ take integers and booleans.
  * NULLS    A null operand gives a null result, except that it counts as false next to a boolean.
  *          x / 0 and x % 0 are null, and so is a result of NaN.

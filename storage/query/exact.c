@@ -25,7 +25,7 @@ static struct exact from_double(double number)
                      number < 0);
 }
 
-static double to_double(struct exact x)
+double exact_round(struct exact x)
 {
     return x.large != 0 ? x.large : int128_to_double(x.small);
 }
@@ -56,7 +56,7 @@ unsigned exact_store(struct exact value, uint64_t *ret_bits)
         *ret_bits = int128_low(value.small);
         return is_negative(value) ? FIELD_INT : FIELD_UINT;
     }
-    number = to_double(value);
+    number = exact_round(value);
     memcpy(ret_bits, &number, sizeof number);
     return FIELD_FLOAT;
 }
@@ -83,9 +83,9 @@ static struct exact divide(struct exact x, struct exact y, bool wants_remainder)
         return wants_remainder ? with_sign(int128_of_words(0, remainder), is_negative(x))
                                : with_sign(quotient, is_negative(x) != is_negative(y));
     }
-    rest = fmod(to_double(x), to_double(y));
+    rest = fmod(exact_round(x), exact_round(y));
     /* x / y alone could round up to the next integer. */
-    return from_double(wants_remainder ? rest : round((to_double(x) - rest) / to_double(y)));
+    return from_double(wants_remainder ? rest : round((exact_round(x) - rest) / exact_round(y)));
 }
 
 struct exact exact_compute(enum row_filter_op op, struct exact x, struct exact y)
@@ -98,15 +98,37 @@ struct exact exact_compute(enum row_filter_op op, struct exact x, struct exact y
         struct exact sum = {.small = int128_add(x.small, y.small)};
 
         return small ? from_size(exact_abs(sum).small, is_negative(sum))
-                     : from_double(to_double(x) + to_double(y));
+                     : from_double(exact_round(x) + exact_round(y));
     }
     if (op == ROW_FILTER_MULTIPLY) {
         struct int128 a = exact_abs(x).small, b = exact_abs(y).small;
 
         if (!small || int128_high(a) != 0 || int128_high(b) != 0)
-            return from_double(to_double(x) * to_double(y));
+            return from_double(exact_round(x) * exact_round(y));
         return from_size(int128_product_unsigned(int128_low(a), int128_low(b)),
                          is_negative(x) != is_negative(y));
     }
     return divide(x, y, op == ROW_FILTER_MODULO);
+}
+
+bool exact_any_overflows(enum row_filter_op op, const uint64_t *x, const uint64_t *y,
+                         uint32_t count)
+{
+    uint64_t left = 1, right = 1;
+
+    if (op != ROW_FILTER_ABS && (op < ROW_FILTER_ADD || op > ROW_FILTER_MULTIPLY))
+        return false;
+    /* v ^ v << 1 has a leading zero for each bit that v could do without. */
+    for (uint32_t i = 0; i < count; i++) {
+        left |= x[i] ^ x[i] << 1;
+        right |= y[i] ^ y[i] << 1;
+    }
+    if (op == ROW_FILTER_MULTIPLY ? __builtin_clzll(left) + __builtin_clzll(right) >= 64
+                                  : (left | right) <= INT64_MAX)
+        return false;
+    for (uint32_t i = 0; i < count; i++) {
+        if (exact_overflows(op, x[i], y[i]))
+            return true;
+    }
+    return false;
 }

@@ -9,6 +9,10 @@
  * values can give a negative or too large result, as in 3 - 5. Such a result stays in its unsigned
  * run as a signed integer or a float (exact.h), and its code records that type.
  *
+ * A signed result that does not fit has the code POINTS_OVERFLOW and no meaningful bits, and so has
+ * whatever is computed from it. The stage that would use it fails with points_refuse_overflow(), so
+ * a row that is computed and then discarded does no harm.
+ *
  * Thread   Any.
  */
 #ifndef STORAGE_QUERY_POINTS_H
@@ -17,6 +21,8 @@
 #include <string.h>
 
 #include "storage/query/exact.h"
+
+enum { POINTS_OVERFLOW = UINT8_MAX };
 
 struct points {
     unsigned type;    /* enum field_type, or 0 if it is unknown and all values are null. */
@@ -41,6 +47,19 @@ static inline unsigned points_type(unsigned type, uint8_t code)
 static inline bool points_have_null(const struct points *points, uint32_t count)
 {
     return count > 0 && memchr(points->present, 0, count) != NULL;
+}
+
+/** Whether one of the values from `first` to `end` - 1 has overflowed. */
+static inline bool points_have_overflow(const struct points *points, uint32_t first, uint32_t end)
+{
+    return first < end && memchr(points->present + first, POINTS_OVERFLOW, end - first) != NULL;
+}
+
+/** Returns ERR_INVALID. */
+static inline enum err points_refuse_overflow(void)
+{
+    return err_set(ERR_INVALID, "integer overflow: a result does not fit into 64 bits: append "
+                                "::float to the field, or .0 to a number");
 }
 
 /** Set the bits of all nulls to 0, as aggregates expect. */
@@ -76,6 +95,7 @@ static inline double points_number(unsigned type, uint64_t bits)
     return float_from_bits(bits);
 }
 
+/** Integers wrap around here and in points_minus(), so check them with exact_overflows(). */
 static inline uint64_t points_plus(unsigned type, uint64_t x, uint64_t y)
 {
     return type == FIELD_FLOAT ? float_to_bits(points_number(type, x) + points_number(type, y))

@@ -9,8 +9,8 @@
  * VALUES   A tag is a string, which is "" if the series lacks the tag. A field that the row lacks
  *          is null.
  * NUMBERS  If one operand is a float, both are converted to floats. Integers compare exactly,
- *          whatever their signs. Arithmetic on two signed integers wraps around, and divides as
- *          floats. With an unsigned operand, it follows exact.h. x / 0 and x % 0 are null.
+ *          whatever their signs. Two signed integers give a float if they are divided or overflow.
+ *          With an unsigned operand, arithmetic follows exact.h. x / 0 and x % 0 are null.
  * OTHERS   Strings and booleans can be tested for equality, but have no order. Booleans also
  *          support the BIT steps.
  * TYPES    Any other comparison is false, including NOT_EQUAL and NOT_FINDS, and any other

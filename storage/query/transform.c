@@ -23,6 +23,21 @@ static void add_unsigned(struct transform *transform, struct exact amount)
     transform->code = points_code(exact_store(amount, &transform->bits));
 }
 
+static void add_signed(struct transform *transform, enum row_filter_op op, uint64_t amount)
+{
+    if (exact_overflows(op, transform->bits, amount))
+        transform->carry += (int64_t)transform->bits < 0 ? -1 : 1;
+    transform->bits += op == ROW_FILTER_ADD ? amount : -amount;
+}
+
+/* Round the signed integer `bits` plus `carry` times 2^64. */
+static double with_carry(uint64_t bits, int64_t carry)
+{
+    if (carry == 0)
+        return (double)(int64_t)bits;
+    return int128_to_double(int128_of_words((uint64_t)carry - (bits >> 63), bits));
+}
+
 /* The absolute time between the previous point and this one, rounded to the rule's grain. */
 static uint64_t span_to(const struct transform *transform, int64_t time_ns)
 {
@@ -40,6 +55,11 @@ static uint64_t span_to(const struct transform *transform, int64_t time_ns)
 
 static uint8_t take_sum(struct transform *transform, unsigned type, uint8_t code, uint64_t *bits)
 {
+    if (type == FIELD_INT) {
+        add_signed(transform, ROW_FILTER_ADD, *bits);
+        *bits = transform->bits;
+        return transform->carry == 0 ? 1 : POINTS_OVERFLOW;
+    }
     if (type != FIELD_UINT) {
         *bits = transform->bits = points_plus(type, transform->bits, *bits);
         return 1;
@@ -58,8 +78,11 @@ static uint8_t subtract_previous(struct transform *transform, unsigned type, uin
     transform->bits = *bits;
     transform->code = code;
     if (type != FIELD_UINT) {
+        code = type == FIELD_INT && exact_overflows(ROW_FILTER_SUBTRACT, *bits, before)
+                   ? POINTS_OVERFLOW
+                   : 1;
         *bits = points_minus(type, *bits, before);
-        return 1;
+        return code;
     }
     return points_code(exact_store(exact_compute(ROW_FILTER_SUBTRACT, load_unsigned(code, *bits),
                                                  load_unsigned(before_code, before)),
@@ -75,7 +98,8 @@ static uint8_t take_change(struct transform *transform, unsigned type, uint8_t c
     if (transform->seen > 0 && span_ns == 0)
         return 0;
     code = subtract_previous(transform, type, code, bits);
-    rise = points_number(points_type(type, code), *bits);
+    rise = code == POINTS_OVERFLOW ? with_carry(*bits, (int64_t)*bits < 0 ? 1 : -1)
+                                   : points_number(points_type(type, code), *bits);
     if (transform->seen == 0 || (transform->rule.non_negative && rise < 0))
         return 0;
     if (transform->rule.kind == TRANSFORM_DIFFERENCE)
@@ -91,27 +115,34 @@ static uint8_t take_average(struct transform *transform, unsigned type, uint8_t 
     uint64_t width = (uint64_t)transform->rule.argument;
     uint64_t *slot = &transform->ring[transform->seen % width];
     uint64_t oldest = transform->seen >= width ? *slot : 0;
+    double sum;
 
     if (type == FIELD_UINT) {
         *slot = points_cast(points_type(type, code), FIELD_FLOAT, *bits);
         add_unsigned(transform, exact_compute(ROW_FILTER_SUBTRACT, exact_load(FIELD_FLOAT, *slot),
                                               exact_load(FIELD_FLOAT, oldest)));
+    } else if (type == FIELD_INT) {
+        *slot = *bits;
+        add_signed(transform, ROW_FILTER_SUBTRACT, oldest);
+        add_signed(transform, ROW_FILTER_ADD, *bits);
     } else {
         *slot = *bits;
         transform->bits = points_plus(type, points_minus(type, transform->bits, oldest), *bits);
     }
-    *bits = float_to_bits(points_number(points_type(type, transform->code), transform->bits) /
-                          (double)width);
+    sum = type == FIELD_INT ? with_carry(transform->bits, transform->carry)
+                            : points_number(points_type(type, transform->code), transform->bits);
+    *bits = float_to_bits(sum / (double)width);
     return transform->seen + 1 >= width;
 }
 
 static uint8_t take_elapsed(const struct transform *transform, int64_t time_ns, uint64_t *bits)
 {
-    uint64_t span_ns = span_to(transform, time_ns);
+    uint64_t units = span_to(transform, time_ns) / (uint64_t)transform->rule.argument;
 
-    span_ns = time_ns < transform->time_ns ? -span_ns : span_ns;
-    *bits = (uint64_t)((int64_t)span_ns / transform->rule.argument);
-    return transform->seen > 0;
+    *bits = time_ns < transform->time_ns ? -units : units;
+    if (transform->seen == 0)
+        return 0;
+    return units > INT64_MAX ? POINTS_OVERFLOW : 1;
 }
 
 /* ---- Runs ----------------------------------------------------------------------------------- */
@@ -130,6 +161,19 @@ static bool is_dense(const struct transform *transform, const int64_t *times_ns,
     }
     return steps > INT64_MAX && times_ns[0] != transform->time_ns &&
            !points_have_null(points, count);
+}
+
+/* Whether one of the points has overflowed, or its difference from the one before would. */
+static bool has_overflow(const struct transform *transform, uint32_t count,
+                         const struct points *points)
+{
+    const uint64_t *bits = points->bits;
+
+    if (transform->code == POINTS_OVERFLOW || points_have_overflow(points, 0, count))
+        return true;
+    return points->type == FIELD_INT &&
+           (exact_overflows(ROW_FILTER_SUBTRACT, bits[0], transform->bits) ||
+            exact_any_overflows(ROW_FILTER_SUBTRACT, bits + 1, bits, count - 1));
 }
 
 /* Replace each value by its difference from the one before. It is inlined for each type. */
@@ -179,7 +223,8 @@ void transform_run(struct transform *transform, const int64_t *times_ns, uint32_
     unsigned type = points->type;
 
     if (count > 1 && kind <= TRANSFORM_DIFFERENCE && (type == FIELD_FLOAT || type == FIELD_INT) &&
-        transform->rule.grain_ns == 0 && is_dense(transform, times_ns, count, points)) {
+        transform->rule.grain_ns == 0 && is_dense(transform, times_ns, count, points) &&
+        !has_overflow(transform, count, points)) {
         take_changes(transform, times_ns, count, points);
         count = 0;
     }
@@ -189,7 +234,9 @@ void transform_run(struct transform *transform, const int64_t *times_ns, uint32_
 
         if (*code == 0)
             continue;
-        if (kind == TRANSFORM_CUMULATIVE_SUM)
+        if (*code == POINTS_OVERFLOW || transform->code == POINTS_OVERFLOW)
+            *code = transform->code = POINTS_OVERFLOW;
+        else if (kind == TRANSFORM_CUMULATIVE_SUM)
             *code = take_sum(transform, type, *code, bits);
         else if (kind == TRANSFORM_MOVING_AVERAGE)
             *code = take_average(transform, type, *code, bits);

@@ -4,6 +4,8 @@
  * A series is fed run by run in the order of the response, which may be newest first. Null values
  * are skipped. Derivatives and differences use only the first point of each timestamp.
  *
+ * Integer results can overflow (points.h). From an input that has overflowed on, all results do.
+ *
  * Thread   One at a time for each struct transform.
  */
 #ifndef STORAGE_QUERY_TRANSFORM_H
@@ -35,7 +37,8 @@ struct transform {
     uint64_t *ring;  /* Borrowed: transform_ring_size() bytes. */
     uint64_t seen;   /* The number of points so far. */
     uint64_t bits;   /* The previous value, or the running sum. */
-    uint8_t code;    /* The presence code of `bits`, for unsigned values (points.h). */
+    int64_t carry;   /* A running sum of signed integers is `bits` plus this times 2^64. */
+    uint8_t code;    /* The presence code of `bits` (points.h). */
     int64_t time_ns; /* The timestamp of the previous point. */
 };
 

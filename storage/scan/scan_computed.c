@@ -67,6 +67,7 @@ struct computation {
     void *input_memory, *formula_memory; /* Owned. */
     const struct points *values;         /* The result of each term. */
     uint32_t rows;
+    uint8_t counts[SCAN_VECTOR_ROWS]; /* Whether the row has a cell of the aggregate. */
     uint8_t passes[SCAN_VECTOR_ROWS];
     struct scan_vector_buffer kept; /* One result, without the rows that fail the filter. */
 };
@@ -121,10 +122,27 @@ static enum err add_piece(struct computation *own, uint32_t slot, uint32_t start
         rows = scan_decode_find_time(times_ns, rows, computed->to_ns);
     if (early >= rows)
         return ERR_OK;
+    memset(own->counts + start + early, 1, rows - early);
     if (*group == GROUP_NONE)
         err = scan_group_find(own->regions.decode.snapshot->series, &own->stored,
                               own->regions.match.ids[own->region.lo + slot], own->into, group);
     return err == ERR_OK ? aggregate_rows(own->into, *group, start + early, rows - early) : err;
+}
+
+/* Refuse an overflow in a row that counts and passes. In other rows, it becomes null. */
+static enum err check_overflows(const struct computation *own, const struct points *values,
+                                const uint8_t *passes)
+{
+    if (!points_have_overflow(values, 0, own->rows))
+        return ERR_OK;
+    for (uint32_t row = 0; row < own->rows; row++) {
+        if (values->present[row] != POINTS_OVERFLOW)
+            continue;
+        if (own->counts[row] && (passes == NULL || passes[row]))
+            return points_refuse_overflow();
+        values->present[row] = 0;
+    }
+    return ERR_OK;
 }
 
 static enum err load_operand(void *arg, uint32_t field, struct scan_vector *ret_vector)
@@ -143,6 +161,8 @@ static enum err load_operand(void *arg, uint32_t field, struct scan_vector *ret_
 
         if (!slice_equal(own->computed.operands[i].name, names[field]))
             continue;
+        if (check_overflows(own, values, NULL) != ERR_OK)
+            return ERR_INVALID;
         if (values->type == FIELD_FLOAT)
             points_drop_nans(values, own->rows);
         points_clear_nulls(values, own->rows);
@@ -157,7 +177,10 @@ static enum err add_result(struct computation *own, uint32_t at, const uint8_t *
 {
     struct points result = own->values[own->computed.results[at]];
     uint32_t rows = own->rows;
+    enum err err = check_overflows(own, &result, passes);
 
+    if (err != ERR_OK)
+        return err;
     if (passes != NULL) {
         for (uint32_t row = 0; row < rows; row++)
             own->kept.present[row] = result.present[row] & passes[row];
@@ -199,6 +222,7 @@ static enum err add_runs(struct computation *own, const struct scan_run *runs, u
         end = last->start + last->rows;
         end = end - own->first > own->batch_rows ? own->first + own->batch_rows : end;
         own->rows = end - own->first;
+        memset(own->counts, 0, own->rows);
         for (uint32_t i = 0; i < own->computed.input_count; i++)
             load_input(own, i, own->rows);
         aggregate_begin(own->into, own->times_ns + own->first);

@@ -33,6 +33,8 @@ struct scan_value scan_value_abs(struct scan_value value)
 {
     if (value.type == FIELD_FLOAT)
         return of_float(fabs(value.number));
+    if (value.type == FIELD_INT && exact_overflows(ROW_FILTER_ABS, value.bits, value.bits))
+        return of_float(0x1p63);
     if (is_negative(value))
         value.bits = 0 - value.bits;
     return is_number(value) ? value : nothing;
@@ -133,6 +135,10 @@ struct scan_value scan_value_join(enum row_filter_op op, struct scan_value a, st
         return nothing;
     if (a.type == FIELD_FLOAT || b.type == FIELD_FLOAT || (has_sign && op == ROW_FILTER_DIVIDE))
         return join_floats(op, as_float(a), as_float(b));
+    /* Not an unsigned integer, even if that would fit: it would make a later division truncate. */
+    if (has_sign && exact_overflows(op, a.bits, b.bits))
+        return of_float(
+            exact_round(exact_compute(op, exact_load(a.type, a.bits), exact_load(b.type, b.bits))));
     if (!has_sign && op < ROW_FILTER_BIT_AND) {
         a.type = exact_store(
             exact_compute(op, exact_load(a.type, a.bits), exact_load(b.type, b.bits)), &a.bits);

@@ -6,6 +6,7 @@
 #include "storage/aggregate/aggregate_order.h"
 #include "storage/base/check.h"
 #include "storage/codec/column_string.h"
+#include "storage/query/exact.h"
 
 static bool is_number(uint32_t type)
 {
@@ -153,7 +154,9 @@ struct scan_vector scan_vector_abs(const struct scan_vector *vector, uint32_t ro
 
     if (vector->form == SCAN_VECTOR_CONSTANT)
         return scan_vector_constant(scan_value_abs(vector->constant));
-    if (vector->type == FIELD_FLOAT || vector->type == FIELD_INT) {
+    if (vector->type == FIELD_FLOAT ||
+        (vector->type == FIELD_INT &&
+         !exact_any_overflows(ROW_FILTER_ABS, vector->bits, vector->bits, rows))) {
         const uint64_t *bits = vector->bits;
 
         for (uint32_t row = 0; row < rows && vector->type == FIELD_FLOAT; row++)
@@ -294,6 +297,8 @@ static struct scan_vector join_numbers(enum row_filter_op op, uint32_t type,
     uint8_t both[SCAN_VECTOR_ROWS];
     const uint64_t *x = bits_as(type, a, rows, left), *y = bits_as(type, b, rows, right);
 
+    if (type == FIELD_INT && exact_any_overflows(op, x, y, rows))
+        return join_each(op, a, b, rows, buffer);
     simd->join_masks(ROW_FILTER_AND, (a->form == SCAN_VECTOR_CONSTANT ? b : a)->present,
                      (b->form == SCAN_VECTOR_CONSTANT ? a : b)->present, rows,
                      row_filter_compares(op) ? both : buffer->present);

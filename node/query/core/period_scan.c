@@ -194,6 +194,9 @@ static enum err take_result(void *arg, const struct summary_result *result)
                                     .text = result->value.text.data};
     else if (column->result == PERIOD_SPREAD && call->function == SUMMARY_MAX)
         scan->maximum = value.bits;
+    else if (column->result == PERIOD_SPREAD && value.type == FIELD_INT &&
+             exact_overflows(ROW_FILTER_SUBTRACT, scan->maximum, value.bits))
+        return points_refuse_overflow();
     else if (column->result == PERIOD_SPREAD)
         value.bits = points_minus(value.type, scan->maximum, value.bits);
     return period_rows_set(scan->rows, scan->row, scan->column_of[result->call], value);

@@ -257,7 +257,7 @@ void series_set_drop_run(struct series_set *set, struct series *series, uint32_t
         series->columns[column] = NULL;
 }
 
-static void subtract_run(struct series_run *run, struct series_cursor *other, unsigned type)
+static enum err subtract_run(struct series_run *run, struct series_cursor *other, unsigned type)
 {
     for (uint32_t at = 0; at < run->count; at++) {
         int64_t time_ns = series_set_time(run, at);
@@ -267,18 +267,24 @@ static void subtract_run(struct series_run *run, struct series_cursor *other, un
             series_set_advance(other, 1);
         if (other->run != NULL && series_set_time(other->run, other->at) == time_ns)
             y = points_cast(other->run->type, type, other->run->bits[other->at]);
+        if (type == FIELD_INT && exact_overflows(ROW_FILTER_SUBTRACT, x, y))
+            return points_refuse_overflow();
         run->bits[at] = points_minus(type, x, y);
     }
     run->type = type;
+    return ERR_OK;
 }
 
-void series_set_subtract(struct series_set *set, uint32_t column, uint32_t other, unsigned type)
+enum err series_set_subtract(struct series_set *set, uint32_t column, uint32_t other, unsigned type)
 {
+    enum err err = ERR_OK;
+
     for (struct series *series = set->first; series != NULL; series = series->next) {
         struct series_cursor from = series_set_cursor(series->columns[column], false);
         struct series_cursor taken = series_set_cursor(series->columns[other], false);
 
-        for (; from.run != NULL; series_set_advance(&from, from.run->count))
-            subtract_run(from.run, &taken, type);
+        for (; from.run != NULL && err == ERR_OK; series_set_advance(&from, from.run->count))
+            err = subtract_run(from.run, &taken, type);
     }
+    return err;
 }

@@ -73,8 +73,9 @@ MUST_CHECK enum err series_set_add(struct series_set *set, const struct columns 
 void series_set_drop_run(struct series_set *set, struct series *series, uint32_t column);
 
 /** Subtract from each number of a column the number that `other` has at the same time, with both
- * cast to `type`. A number without such a partner becomes 0. */
-void series_set_subtract(struct series_set *set, uint32_t column, uint32_t other, unsigned type);
+ * cast to `type`. A number without such a partner becomes 0. ERR_INVALID: an overflow. */
+MUST_CHECK enum err series_set_subtract(struct series_set *set, uint32_t column, uint32_t other,
+                                        unsigned type);
 
 /** A position in one column of one series. */
 struct series_cursor {

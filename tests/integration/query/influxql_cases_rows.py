@@ -12,7 +12,7 @@ COLUMNS = [
         "usage::integer, procs::float", "usage::string", "host::tag, up::field", "usage + idle", "procs / 2, procs % 3",
         "-usage * (procs + 1), host", "procs & 5, up | false", "round(usage), abs(usage), sqrt(idle)",
         "usage + nothing"]],
-    "SELECT both::tag, both::field, both FROM edge", 'SELECT "with space" FROM edge', "SELECT i + 1, f * f FROM edge",
+    "SELECT both::tag, both::field, both FROM edge", 'SELECT "with space" FROM edge',
     "SELECT * FROM cpu, mem LIMIT 2", "SELECT usage FROM /^(cpu|mem|net)$/ LIMIT 2",
     "SELECT used FROM cpu, mem LIMIT 1", 'SELECT used FROM d."autogen".mem LIMIT 1',
     *[f"SELECT idle, procs, state, region, idle + usage FROM cpu {fill} LIMIT 6"
@@ -81,6 +81,7 @@ CASES = [
     *[Case(q, "InfluxDB compares the values of different series", url="epoch=s") for q in [
         "SELECT derivative(usage) FROM cpu LIMIT 5",
         "SELECT cumulative_sum(usage) FROM cpu, mem GROUP BY region LIMIT 3"]],
+    Case("SELECT i + 1, f * f FROM edge", "refused: InfluxDB wraps around"),
     Case("SELECT usage / 0 FROM cpu LIMIT 7", "InfluxDB gives 0, which passes for a reading"),
     Case("SELECT used FROM mem WHERE host = 'a' OFFSET 8", "InfluxDB loses rows if OFFSET has no LIMIT"),
     Case("SELECT used FROM mem GROUP BY host LIMIT 1 SOFFSET 2", "InfluxDB gives nothing if SOFFSET has no SLIMIT"),

@@ -99,6 +99,8 @@ class Comparison:
             for name, port in self.others.items():
                 if name == "influxdb" and not request.is_portable:
                     continue
+                if "db=odd" in request.path and "integer overflow" in ours:  # Releases up to 0.14.0 wrap around.
+                    continue
                 self.counts[name] += 1
                 theirs = fetch(port, request)
                 if not agree(ours, theirs, name == "previous" and not any(word in request.text for word in INEXACT)):

@@ -232,7 +232,10 @@ class OddGenerator(Generator):
     def inner(self, span: str, windows: list[str]) -> str:
         transform, plain = self.maybe(0.35, *TRANSFORMS) or "{}", self.pick(*PLAIN)
         time = self.maybe(0.45, *(f"time({window}), " for window in windows[:2]))
-        a, b, c = (transform.format(f"{plain}({self.field()})" if time else self.field()) for _ in range(3))
+        fields = [self.field() for _ in range(3)]
+        if re.search("derivative|non_negative|average", transform):  # Up to 0.14.0, signed integers wrap in these.
+            fields = [re.sub("^i$", "i::float", field).replace("::integer", "::float") for field in fields]
+        a, b, c = (transform.format(f"{plain}({field})" if time else field) for field in fields)
         groups = self.each_series() if transform != "{}" and not time else \
             f" GROUP BY {time}{self.pick('host', '*', '*', 'dc')}"
         return (f"SELECT {self.term(a, b)} AS x, {c} AS y FROM {self.table()} WHERE {span}"

@@ -157,6 +157,45 @@ def test_unsigned_arithmetic_does_not_wrap(levels, q, expected):
     assert [float(a) if isinstance(b, float) else a for a, b in zip(found, expected, strict=True)] == expected
 
 
+@pytest.fixture(scope="module")
+def wide(site):
+    write(site.nodes[0].http, "d", [f"wide a=3i,b=2i,v={2**63 - 1}i 1", f"wide a=4000000000i,b=4000000000i,v={2**62}i 2",
+                                    f"wide a=5i,b=2i,v={-2**63}i 3", "wide v=0i 4"])
+    return site
+
+
+@pytest.mark.parametrize("q", [
+    "a * b FROM wide", "a * b / 2 FROM wide", "a * b * 0 FROM wide", "v + 1 FROM wide", "v - 1 FROM wide",
+    "-v FROM wide", "abs(v) FROM wide", "a + 4000000000 * 4000000000 FROM wide",
+    "max(a) * max(b) FROM wide", "spread(v) FROM wide", "difference(v) FROM wide", "cumulative_sum(v) FROM wide",
+    "derivative(difference(max(v))) FROM wide WHERE time >= 1 AND time < 5 GROUP BY time(1ns)",
+    "max(p) FROM (SELECT a * b AS p FROM wide)", "median(p) FROM (SELECT a * b AS p FROM wide)",
+    "count(p) FROM (SELECT a * b AS p FROM wide) WHERE p < 0", "min(d) FROM (SELECT difference(v) AS d FROM wide)",
+])
+def test_signed_overflow_is_refused(wide, q):
+    assert "append ::float" in result(wide, f"SELECT {q}")["error"]
+
+
+@pytest.mark.parametrize("q, expected", [
+    ("a::float * b FROM wide", [6, 1.6e19, 10]),
+    ("a * b FROM wide LIMIT 1", [6]),
+    ("min(v) % -1 FROM wide", [0]),
+    ("spread(v::float) FROM wide", [2.0**64]),
+    ("a FROM wide WHERE a * b > 10", [4e9]),
+    ("a FROM wide WHERE a * b / 5000000000000000000 > 3.1", [4e9]),
+    ("a FROM wide WHERE abs(v) > 0 AND a < 4000000000 * 4000000000", [3, 4e9, 5]),
+    ("derivative(v, 1ns) FROM wide", [-2.0**62, -3 * 2.0**62, 2.0**63]),
+    ("moving_average(v, 2) FROM wide", [3 * 2.0**61, -2.0**61, -2.0**62]),
+    ("non_negative_difference(v) FROM wide WHERE time < 4", None),
+    ("sum(p) FROM (SELECT a * b AS p FROM wide WHERE a < 10)", [16]),
+])
+def test_signed_arithmetic_does_not_wrap(wide, q, expected):
+    if expected is None:
+        assert result(wide, f"SELECT {q}") == {"statement_id": 0}
+    else:
+        assert [float(row[1]) for row in values(wide, f"SELECT {q}")] == expected
+
+
 def test_the_command_prints_unsigned_differences(levels):
     statements = "SELECT v - w FROM u WHERE time < 3; SELECT v - 1 FROM big"
     done = levels.run("query", "--db", "d", "--format", "csv", statements)

@@ -109,7 +109,7 @@ unsigned influxql_call_constant(const struct influxql_expr *expr, uint64_t *bits
         return influxql_time_of(expr, 0, NULL, (int64_t *)bits) == ERR_OK ? INFLUXQL_TYPE_DURATION
                                                                           : 0;
     arith_run(op, &x, &y, 1, &x);
-    return points_type(x.type, present);
+    return present == POINTS_OVERFLOW ? 0 : points_type(x.type, present);
 }
 
 /* ---- Arguments ---- */

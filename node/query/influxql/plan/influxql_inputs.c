@@ -367,8 +367,8 @@ enum err influxql_inputs_settle(struct influxql_inputs *inputs, struct series_se
         input.type = influxql_plan_type(&input, inputs->plan->tables[table_of(inputs, &input)]);
         inputs->join.inputs[i].fill.type =
             inputs->wants[i].overflowed ? FIELD_FLOAT : influxql_call_type(&input);
-        if (input.aggregate == INFLUXQL_AGG_SPREAD)
-            series_set_subtract(set, i, minimum++, input.type);
+        if (input.aggregate == INFLUXQL_AGG_SPREAD && err == ERR_OK)
+            err = series_set_subtract(set, i, minimum++, input.type);
         if (inputs->unknown[i].markers > 0 && err == ERR_OK)
             err = series_unknown_find(set, &inputs->unknown[i], &inputs->plan->windows);
     }

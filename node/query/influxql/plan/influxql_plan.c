@@ -113,6 +113,12 @@ uint32_t influxql_plan_write(const struct influxql_plan *plan, const int64_t *ti
                                .out_max = JOB_PIECE + env->slack,
                                .cells = cells};
 
+    for (uint32_t i = 0; i < plan->term_count; i++) {
+        if (points_have_overflow(&values[plan->terms[i]], first, count)) {
+            err_save(plan->failure, points_refuse_overflow());
+            return count;
+        }
+    }
     if (plan->converts) {
         enum err err = influxql_types_check_values(plan, values, first, count);
 
