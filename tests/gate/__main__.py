@@ -55,7 +55,7 @@ def main() -> int:
     if unknown := [name for name in names if name not in STAGES]:
         print(f"unknown stage {unknown[0]}; ./check.sh --help lists the stages", file=sys.stderr)
         return 2
-    if any(name.startswith(("search", "release")) for name in names):
+    if any(name.startswith("search") for name in names):
         print(f"To repeat this search, run: {FRESH_SEED} ./check.sh", *names, flush=True)
     os.environ.update(ENVIRONMENT)
     shutil.rmtree(LOGS, ignore_errors=True)

@@ -256,10 +256,6 @@ SWEEPS: dict[str, list[Stage]] = {
         ("other programs with their default settings", [DEFAULTS])],
 }
 
-# What the gate cannot see of a release: the shipped files, an upgrade of real hosts, and the rest of the cluster tests.
-RELEASE_PARTS = {"sanitizers": (1, 2, 3, 4, 5, 7), "search": (11,), "platforms": (1, 3, 4), "deploy": (1, 5),
-                 "stock": (2,)}
-
 STAGES: dict[str, Stage] = {
     "quick": ("the default: all unit tests, a short simulation, a few clusters",
               QUICK_IN_GATE if os.environ.get("MILLRACE_GATE") == "true" else QUICK_ALONE),
@@ -267,9 +263,6 @@ STAGES: dict[str, Stage] = {
     "all": ("the gate: sources, quick on optimized and ASan builds, and rest", SOURCES + QUICK_IN_GATE + REST),
     "sources": ("the linters, and the style checks that need no build", SOURCES),
     "rest": ("the gate without sources and quick", REST),
-    "release": ("the parts of the sweeps that a release needs on its final commit", [
-        step for sweep, numbers in RELEASE_PARTS.items() for number in numbers
-        for step in SWEEPS[sweep][number - 1][1]]),
     "coverage": ("branch coverage, and the functions that never run", [COVERAGE]),
     "style": ("layers, sizes, names and format", [*STYLE_OF_SOURCES, STYLE_OF_BUILD]),
     "lint": ("shellcheck, flake8, mypy, ansible-lint and clang-tidy", LINT),
@@ -302,3 +295,7 @@ STAGES: dict[str, Stage] = {
 for sweep, stages in SWEEPS.items():
     STAGES[sweep] = ("all parts of this sweep:", [step for _, steps in stages for step in steps])
     STAGES |= {f"{sweep}:{number}": stage for number, stage in enumerate(stages, 1)}
+# These check what is shipped. A search for faults is worth as much on another commit, so those rotate.
+FOR_RELEASE = "platforms:1", "platforms:3", "platforms:4", "deploy:1", "deploy:5", "stock:2", "extra"
+STAGES["release"] = ("what a release needs on its final commit: " + " ".join(FOR_RELEASE),
+                     [step for name in FOR_RELEASE for step in STAGES[name][1]])
