@@ -420,6 +420,7 @@ Test(link, nodes_with_two_charters_do_not_mix_and_both_know_why)
     cr_assert_eq(site.nodes[0].up + site.nodes[1].up, 0);
     cr_assert_not_null(strstr(second.text, "cluster.shards is 4 here, but 8 on node 2"));
     cr_assert(first.begun && !second.begun);
+    cr_assert_not(first.is_outdated || second.is_outdated);
     stop_node(&site.nodes[1]);
     site.nodes[1].more_shards = 0;
     start_node(&site.nodes[1], 1 << 24);
