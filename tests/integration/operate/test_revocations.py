@@ -148,8 +148,12 @@ class Trial:
         tokens = list(self.state.clients[inviter].tokens) if inviter else []
         login = ("--node", f"127.0.0.1:{self.first.native}", "--token", tokens[-1]) if inviter else ()
         name, roles = self.chance.choice(NAMES), self.chance.choice(ROLES)
-        text = token_in(self.sudo("cluster", "invite", "--client", name, "--role", roles, "--replace", *login))
-        self.invitations.append(Invitation(text, name, roles, self.permissions(name), inviter, tokens))
+        before = self.permissions(name)
+        result = self.first.sudo("cluster", "invite", "--client", name, "--role", roles, "--replace", *login)
+        if roles == "admin" and before and before[1] != DATABASES:
+            assert result.returncode == 1 and "would lift" in result.stderr, result
+        else:
+            self.invitations.append(Invitation(token_in(must(result)), name, roles, before, inviter, tokens))
 
     def end_invitations(self):
         def has_inviter(invitation):

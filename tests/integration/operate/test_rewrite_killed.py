@@ -5,7 +5,6 @@ REWRITES sets the number of random ones, and REWRITE_NODES the size of the site.
 import collections
 import concurrent.futures
 import csv
-import itertools
 import os
 import random
 import signal
@@ -15,7 +14,7 @@ import time
 
 import pytest
 
-from harness import BIN, SEED, must, wait_until
+from harness import BIN, SEED, TIMEOUT, must, wait_until
 from harness.programs import repetitions, spawn
 from harness.uplink import Center, End, Site
 
@@ -44,7 +43,7 @@ def has_stopped(process):
 
 def finish(process):
     process.send_signal(signal.SIGCONT)
-    return process.communicate(timeout=60)[0]
+    return process.communicate(timeout=TIMEOUT)[0]
 
 
 # A model maps (table, tags, field, time) to a whole number. Tags are sorted pairs.
@@ -115,15 +114,19 @@ def random_rows(rng, table, times):
 
 
 def write_live(site, rewrite, rng, done):
-    """New rows in the same series. A move also gets late ones, which it has to take along."""
+    """New rows in the same series. A move also gets late ones, which it has to take along.
+
+    Their number is limited, or a slow machine would give each pass of tiny pages more to do than the one before.
+    """
     written = {}
-    for number in itertools.count():
+    for number in range(200):
         times = [rewrite.end + number] + [START + number * 100 * S % (4 * HOUR) + number + 1] * (not rewrite.in_place)
         rows = random_rows(rng, rewrite.table, times)
         store(site, rows)
         written |= rows
         if done.wait(0.03):
-            return written
+            break
+    return written
 
 
 def overwrite(site, rewrite, rng, model):

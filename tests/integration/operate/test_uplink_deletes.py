@@ -185,7 +185,10 @@ def test_a_new_leader_records_the_rows_and_a_site_without_a_record_says_so(make_
         site.wait_sent()
         doomed = cluster.wait_leader()
         restart(doomed, "removal.scan:kill:1")
-        cluster.lead(doomed)
+        for node in cluster.nodes:
+            if node is not doomed:  # Otherwise a slow disk could make it hand over before the delete.
+                must(node.run("node", "drain"))
+        cluster.wait_leaders(lambda meta, shards, _: {meta, *shards} == {doomed.number})
         delete(1)
         doomed.wait_exit()
         assert site.wait_sent()["refused"] is None and center.rows_of(site.name) == days(2, 3)
