@@ -221,7 +221,7 @@ def test_nodes_that_were_restored_from_different_backups_refuse_each_other(site,
         restored.start()
     newest = other.nodes[2]
     wait_sees(newest, "parted", "parted", "good")
-    wait_until(lambda: "use --force" in recover(newest).stderr, newest.tail)
+    wait_sees(other.nodes[0], "good", "parted", "parted")
     assert not any(node.readiness() for node in other.nodes)
 
     wait_until(lambda: recover(newest, "--force").returncode == 0, newest.tail)
