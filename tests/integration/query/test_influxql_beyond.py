@@ -159,7 +159,8 @@ def test_unsigned_arithmetic_does_not_wrap(levels, q, expected):
 
 @pytest.fixture(scope="module")
 def wide(site):
-    write(site.nodes[0].http, "d", [f"wide a=3i,b=2i,v={2**63 - 1}i 1", f"wide a=4000000000i,b=4000000000i,v={2**62}i 2",
+    write(site.nodes[0].http, "d", [f"wide a=3i,b=2i,v={2**63 - 1}i 1",
+                                    f"wide a=4000000000i,b=4000000000i,v={2**62}i 2",
                                     f"wide a=5i,b=2i,v={-2**63}i 3", "wide v=0i 4"])
     return site
 
