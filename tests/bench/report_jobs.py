@@ -1,7 +1,7 @@
 """The jobs of jobs/run.py, and their passage in the benchmark page."""
-from typing import Any, NamedTuple
+from typing import NamedTuple
 
-from report_text import Block, Table, caption, ms, number, with_section
+from report_text import Block, Passage, Table, caption, ms, number
 
 JOBS_SECTION = "jobs"
 
@@ -40,22 +40,21 @@ JOBS = {
 }
 
 
-class Jobs:
+class Jobs(Passage):
     """`figures` has the versions of the Python packages, and by job its CPU time and that of its yardstick."""
 
-    def __init__(self, setup: dict[str, Any], figures: dict[str, Any]) -> None:
-        self.setup, self.versions, self.jobs = setup, figures["versions"], figures["jobs"]
+    peers = ("prometheus",)
 
     def table(self) -> Table:
         rows = [["Job", "CPU time", "Yardstick", "Its CPU time", "Ratio"]]
-        for name, found in self.jobs.items():
+        for name, found in self.figures["jobs"].items():
             ours, theirs = found["cpu_s"], found["yardstick_s"]
             rows.append([JOBS[name].title, ms(1e3 * ours), JOBS[name].yardstick, ms(1e3 * theirs),
                          number(float(f"{ours / theirs:.2g}"))])
         return rows
 
     def section(self) -> list[Block]:
-        versions, prometheus = self.versions, self.setup["peers"].get("prometheus")
+        versions = self.figures["versions"]
         return [
             "## Imports, exports and other jobs",
             f"""Each job runs on one node, with 10 million numbers from 100 machines, and its result is checked. CPU
@@ -63,13 +62,6 @@ class Jobs:
             {versions['duckdb']}, pandas {versions['pandas']} and pyarrow {versions['pyarrow']}, with one thread. A
             copy reads and writes the values through the library.""",
             self.table(), caption(self.setup),
-            """The sparse table has 120,000 values in 5,000 fields, three in each row. The narrow one has their names
-            in a tag. """ + (f"""Each alarm watches one of 10,000 series that report every second. Its cost leaves out
-            storing the rows, also in Prometheus {prometheus}.""" if prometheus else
-                             "**Warning:** this run lacks Prometheus, and so the alarms.")]
-
-    def page(self, text: str) -> str:
-        return with_section(text, self.section())
-
-    def readme(self, text: str) -> str:
-        return text
+            f"""The sparse table has 120,000 values in 5,000 fields, three in each row. The narrow one has their names
+            in a tag. Each alarm watches one of 10,000 series that report every second. Its cost leaves out storing the
+            rows, also in {self.versions()}."""]

@@ -1,7 +1,7 @@
 """The ten-minute loads, their passage in the benchmark page, and the README's headline."""
 from typing import Any
 
-from report_text import Block, Table, caption, ms, number, rate, with_headline, with_section
+from report_text import Block, Passage, Table, caption, ms, number, rate, with_headline
 
 LASTING = "lasting"
 GENERATOR, LIBRARY = "The load generator's connections", "`millrace_messages_send()`"
@@ -13,11 +13,11 @@ def duration_s(seconds: int) -> int:
     return 6 * seconds * seconds
 
 
-class Lasting:
+class Lasting(Passage):
     """`figures` has the generator's summary for each writer, with the segments that one node sealed and compacted."""
 
     def __init__(self, setup: dict[str, Any], figures: dict[str, Any]) -> None:
-        self.setup, self.figures = setup, figures
+        super().__init__(setup, figures)
         self.minutes = f"{duration_s(setup['seconds']) / 60:g} minutes"
         self.target = f"{figures[GENERATOR]['target_rows_per_s'] / 1e6:g} million"
 
@@ -48,9 +48,6 @@ class Lasting:
         return f"""- **{own} million transactions a second for {self.minutes}**, all read back, or {library} million
             through the C library. Each is one row, fsynced on a quorum, with 32,000 in flight. Three nodes and their
             clients share {setup['cores']} ({setup['processor'].split(',')[0]})."""
-
-    def page(self, text: str) -> str:
-        return with_section(text, self.section(), before="## Transactions")
 
     def readme(self, text: str) -> str:
         return with_headline(text, "transactions a second", self.headline())

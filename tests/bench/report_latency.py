@@ -1,7 +1,7 @@
 """The requests of sections/latency.py, and their passage in the benchmark page."""
-from typing import Any, NamedTuple
+from typing import NamedTuple
 
-from report_text import Block, Table, caption, number, with_section
+from report_text import Block, Passage, Table, caption, number
 
 LATENCY = "latency"
 PLAIN, TLS = "plain", "tls"
@@ -30,11 +30,8 @@ REQUESTS = {
 }
 
 
-class Latency:
+class Latency(Passage):
     """`figures` has the percentiles of each request, for PLAIN and for TLS."""
-
-    def __init__(self, setup: dict[str, Any], figures: dict[str, Any]) -> None:
-        self.setup, self.figures = setup, figures
 
     def cells(self, name: str, security: str) -> list[str]:
         found = self.figures[security]
@@ -58,9 +55,3 @@ class Latency:
             """The first two rows involve no database, and never use TLS. The *floor* of a read is one echo. That of a
             write is an echo and a sync, and a second echo for the followers, although three nodes share one disk
             here. The sites with TLS also check a token."""]
-
-    def page(self, text: str) -> str:
-        return with_section(text, self.section(), before="## Queries under write load")
-
-    def readme(self, text: str) -> str:
-        return text

@@ -1,4 +1,9 @@
-"""What the passages of the benchmark page share: the servers, the form of figures, and who counts as faster."""
+"""What the passages of the benchmark page share: the servers, the form of figures, and who counts as faster.
+
+Every result comes from the figures of a run. The prose gives only methods and reasons, since the next run could
+contradict any claim about which server is faster.
+"""
+import abc
 import re
 import textwrap
 from typing import Any, NamedTuple, Sequence, Union
@@ -108,23 +113,50 @@ def score(ratios: Sequence[float]) -> tuple[int, int, int]:
 
 def caption(setup: dict[str, Any]) -> str:
     """It stands below each table of results, since figures of different CPUs cannot be compared."""
-    return f"*{setup['cores']} ({setup['processor']}); commit {setup['commit']}, on {setup['date']}.*"
+    return (f"*{setup['cores']} ({setup['processor']}), {setup['memory']}, {setup['system']}, {setup['file_system']}; "
+            f"{setup['release']} at {setup['commit']}, {setup['date']}.*")
 
 
 def replaced(text: str, pattern: str, passage: str, path: str) -> str:
     text, count = re.subn(pattern, lambda _: passage, text, flags=re.DOTALL)
     if count != 1:
-        raise SystemExit(f"{path} has {count} passages to replace instead of one: restore it, or measure it all.")
+        raise SystemExit(f"{path} has {count} passages to replace instead of one. Restore it, and use --render.")
     return text
-
-
-def with_section(page: str, blocks: Sequence[Block], before: str = "") -> str:
-    """Replace the section of the page whose heading is the first block. A new one goes `before` another heading."""
-    if before and f"\n{blocks[0]}\n" not in page:
-        return replaced(page, rf"(?<=\n){before}\n", markdown([*blocks, before]), "The benchmark page")
-    return replaced(page, rf"(?<=\n){blocks[0]}\n.*?(?=\n## )", markdown(blocks), "The benchmark page")
 
 
 def with_headline(readme: str, words: str, headline: str) -> str:
     """Replace the item of the README's first list whose first line has these words."""
     return replaced(readme, rf"(?<=\n)- [^\n]*{words}[^\n]*\n(?:  [^\n]*\n)*", markdown([headline]), "README.md")
+
+
+def with_rows(readme: str, words: str, rows: Table) -> str:
+    """Replace the adjacent rows of the README's table of results whose first cells have these words."""
+    text = "".join(f"| {' | '.join(row)} |\n" for row in rows)
+    return replaced(readme, rf"(?<=\n)(?:\| [^|\n]*{words}[^\n]*\n)+(?=.*\n<!--)", text, "README.md")
+
+
+class Passage(abc.ABC):
+    """The text for the figures of one section. It replaces its own parts of the page and the README, and no others."""
+
+    peers: Sequence[str] = ()  # The section cannot be measured without them.
+
+    def __init__(self, setup: dict[str, Any], figures: dict[str, Any]) -> None:
+        self.setup, self.figures = setup, figures
+
+    def versions(self) -> str:
+        return listed([f"{TITLES[name]} {self.setup['peers'][name]}" for name in self.peers])
+
+    @abc.abstractmethod
+    def section(self) -> list[Block]:
+        """The first block is a heading that the page already has."""
+
+    def page(self, text: str) -> str:
+        blocks = self.section()
+        return replaced(text, rf"(?<=\n){blocks[0]}\n.*?(?=\n## |\Z)", markdown(blocks), "The benchmark page")
+
+    def readme(self, text: str) -> str:
+        return text
+
+    def files(self) -> dict[str, str]:
+        """The texts of further files, by their paths in the source tree."""
+        return {}

@@ -1,8 +1,8 @@
 """The workload of the Time Series Benchmark Suite, and its passages in the benchmark page and the README."""
 from typing import Any
 
-from report_text import (OWN, PEERS, SINGLE, TITLES, WRITE_TITLES, Block, Table, caption, listed, marked, ms, number,
-                         rate, score, with_headline, with_section)
+from report_text import (OWN, PEERS, SINGLE, TITLES, WRITE_TITLES, Block, Passage, Table, caption, listed, marked, ms,
+                         number, rate, score, with_headline)
 
 TSBS = "tsbs"
 TSBS_PEERS = "victoria", "influxdb"
@@ -27,12 +27,14 @@ def hosts(scale: int) -> int:
     return 1000 if scale > 1 else 40
 
 
-class Tsbs:
+class Tsbs(Passage):
     """`figures` has the version of TSBS, and by server its load, its queries' medians, and how it was compiled."""
 
+    peers = TSBS_PEERS
+
     def __init__(self, setup: dict[str, Any], figures: dict[str, Any]) -> None:
-        self.setup, self.version, self.servers = setup, figures["version"], figures["servers"]
-        self.peers = [name for name in TSBS_PEERS if name in self.servers]
+        super().__init__(setup, figures)
+        self.version, self.servers = figures["version"], figures["servers"]
 
     def speedup(self, own: str, peer: str) -> str:
         return f"{self.servers[own]['values_per_s'] / self.servers[peer]['values_per_s']:.1f}"
@@ -72,7 +74,7 @@ class Tsbs:
     def section(self) -> list[Block]:
         count = hosts(self.setup["scale"])
         peers = listed([f"{TITLES[name]} {self.setup['peers'][name]} ({self.servers[name]['build']})"
-                        for name in self.peers]) or "missing"
+                        for name in self.peers])
         return [
             "## TSBS",
             f"""The [Time Series Benchmark Suite](https://github.com/timescale/tsbs) (commit {self.version}) runs
@@ -91,12 +93,7 @@ class Tsbs:
             between Millrace and InfluxDB, and must not be empty in VictoriaMetrics.""",
             self.query_table(), caption(self.setup), *map(self.verdict, self.peers)]
 
-    def page(self, text: str) -> str:
-        return with_section(text, self.section())
-
     def readme(self, text: str) -> str:
-        if not self.peers:
-            return text
         peer = self.peers[0]
         (won, _, lost), (three_won, _, three_lost) = self.score(SINGLE, peer), self.score(OWN, peer)
         return with_headline(text, "TSBS", f"""- **In [TSBS](docs/reference/benchmarks.md#tsbs) `cpu-only`, one node

@@ -37,6 +37,6 @@ def test_all_jobs_on_the_plant(jobs):
 
 @pytest.mark.sweep
 def test_a_trial_writes_a_row_for_each_job(jobs, tmp_path):
-    output_of(ROOT / "tests/bench/report.py", "--alone", "jobs", "--trial", BIN, tmp_path)
+    output_of(ROOT / "tests/bench/report.py", "jobs", "--trial", BIN, tmp_path)
     page = (tmp_path / "benchmarks.md").read_text()
     assert all(f"| {job.title} | " in page for job in jobs.values())

@@ -11,6 +11,7 @@ import importlib
 import json
 import os
 import pathlib
+import shutil
 import signal
 import sys
 import time
@@ -20,7 +21,6 @@ from functools import partial
 from typing import Any
 
 from report_jobs import JOBS
-from sections.servers import installed
 
 
 def functions() -> dict[str, Callable[[Any], Any]]:
@@ -72,7 +72,7 @@ def main() -> None:
     from .bench import Bench, Cost
     from .shapes import SHAPES
 
-    names = options.jobs or [name for name in JOBS if name != "alarms" or installed("prometheus")]
+    names = options.jobs or [name for name in JOBS if name != "alarms" or shutil.which("prometheus")]
     figures, function_of = {}, functions()
     assert list(function_of) == list(JOBS), "report_jobs.py has other jobs"
     print(f"{'job':18}{'Millrace':>10}{'in nodes':>10}{'yardstick':>11}{'ratio':>8}{'run took':>10}")

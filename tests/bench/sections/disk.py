@@ -14,10 +14,10 @@ from typing import Any
 
 from queries.loads import Load, Query, batched
 from queries.servers import DuckDB, Millrace, Request, Server, VictoriaMetrics
-from report_page import RECORDINGS
+from report_disk import DISK_PEERS, RECORDINGS
 from report_text import OWN
 
-from .servers import Plan, installed, new_server
+from .servers import Plan, new_server
 
 Values = dict[tuple[str, str, int], float]  # By file, field and second.
 
@@ -93,13 +93,12 @@ def measure(programs: pathlib.Path, name: str, folder: pathlib.Path) -> dict[str
 
 
 def disk(plan: Plan) -> dict[str, Any]:
-    """The figures by recording and server, or none without recordings. Millrace mostly waits, so all run at once."""
-    if not plan.recordings:
-        return {}
+    """The figures by recording and server. Millrace mostly waits, so all run at once."""
+    assert plan.recordings
     with concurrent.futures.ThreadPoolExecutor(len(RECORDINGS)) as own, \
             concurrent.futures.ThreadPoolExecutor(3) as peers:
         running = {recording: {name: (own if name == OWN else peers).submit(measure, plan.programs, name,
                                                                             plan.recordings / recording)
-                               for name in (OWN, *installed("victoria", "duckdb"))} for recording in RECORDINGS}
+                               for name in (OWN, *DISK_PEERS)} for recording in RECORDINGS}
     return {recording: {name: future.result() for name, future in futures.items()}
             for recording, futures in running.items()}

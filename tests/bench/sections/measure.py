@@ -8,19 +8,19 @@ import subprocess
 import tempfile
 from typing import Any, Callable
 
-from queries.loads import LOADS
+from report_disk import DISK
 from report_jobs import JOBS_SECTION
 from report_lasting import LASTING
 from report_latency import LATENCY
-from report_page import MIXED, SHAPES, WRITES
 from report_tsbs import TSBS
+from report_writes import MIXED, SHAPES, TRANSACTIONS
 
 from .disk import disk
 from .latency import latency
-from .query_times import query_times
+from .query_times import queries
 from .servers import Plan
 from .tsbs import tsbs
-from .writes import failover, lasting, mixed, quiet, rates, shapes
+from .writes import compared, failover, lasting, mixed, quiet, rates, shapes
 
 
 def jobs(plan: Plan) -> dict[str, Any]:
@@ -33,9 +33,9 @@ def jobs(plan: Plan) -> dict[str, Any]:
 
 
 SECTIONS: dict[str, Callable[[Plan], dict[str, Any]]] = {
-    **{name: functools.partial(rates, name) for name in WRITES}, SHAPES: shapes, TSBS: tsbs, MIXED: mixed,
-    JOBS_SECTION: jobs, LATENCY: latency, "failover": failover, "quiet": quiet, "disk": disk,
-    LASTING: lasting, **{name: functools.partial(query_times, name) for name in LOADS}}
+    LASTING: lasting, TRANSACTIONS: functools.partial(rates, TRANSACTIONS), TSBS: tsbs, "writes": compared,
+    SHAPES: shapes, "failover": failover, "quiet": quiet, "queries": queries, LATENCY: latency, MIXED: mixed,
+    JOBS_SECTION: jobs, DISK: disk}
 
 
 def main() -> None:

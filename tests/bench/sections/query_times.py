@@ -12,10 +12,10 @@ from typing import Any
 
 from queries.loads import LOADS, Load, Query
 from queries.servers import Digest, InfluxDB, Server, VictoriaMetrics, VictoriaMetricsWithTls
-from report_page import QUERY_PEERS
+from report_queries import QUERY_PEERS
 from report_text import OWN
 
-from .servers import Plan, installed, new_server
+from .servers import Plan, new_server
 
 TURN_SECONDS = 0.05  # In each round, a shorter query is repeated for so long.
 
@@ -76,7 +76,7 @@ def query_times(name: str, plan: Plan) -> dict[str, Any]:
     figures: dict[str, Any] = {query.name: {} for query in load.queries}
     with contextlib.ExitStack() as stack:
         servers = [with_tls(stack.enter_context(new_server(kind, plan.programs)))
-                   for kind in (OWN, *installed(*QUERY_PEERS))]
+                   for kind in (OWN, *QUERY_PEERS)]
         servers = [stack.enter_context(server) for server in servers if queries_of(server, load)]
         with concurrent.futures.ThreadPoolExecutor(len(servers)) as pool:
             list(pool.map(lambda server: prepare(server, load), servers))
@@ -94,3 +94,7 @@ def query_times(name: str, plan: Plan) -> dict[str, Any]:
             wrong.append(f"{query.name}: {digests}")
     assert not wrong, "these results are empty or differ:\n" + "\n".join(wrong)
     return figures
+
+
+def queries(plan: Plan) -> dict[str, Any]:
+    return {name: query_times(name, plan) for name in LOADS}

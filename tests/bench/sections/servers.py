@@ -2,7 +2,6 @@
 import contextlib
 import http.client
 import pathlib
-import shutil
 import tempfile
 from collections.abc import Iterator
 from typing import NamedTuple
@@ -11,7 +10,7 @@ from bench_ingest import Site
 from harness import must
 from harness.managed import strict_context
 from queries.servers import SERVERS, Millrace, Server
-from report_text import OWN, PEERS
+from report_text import OWN
 
 
 class Plan(NamedTuple):
@@ -55,10 +54,6 @@ class ManagedNode(Millrace):
 
     def connect(self) -> http.client.HTTPConnection:
         return http.client.HTTPSConnection("127.0.0.1", self.port, timeout=600, context=self.context)
-
-
-def installed(*peers: str) -> list[str]:
-    return [name for name in peers if shutil.which(PEERS[name].program)]
 
 
 @contextlib.contextmanager

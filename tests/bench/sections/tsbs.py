@@ -22,7 +22,7 @@ from queries.servers import Digest, digest_of_influxql, digest_of_prometheus
 from report_text import OWN, PEERS, SINGLE
 from report_tsbs import BURN_IN, DATA, DAYS, LOAD, QUERIES, QUERY, TSBS_PEERS, WITHOUT_PROMQL, hosts
 
-from .servers import Plan, installed, managed_site, new_server
+from .servers import Plan, managed_site, new_server
 
 VALUES_OF_A_HOST = DAYS * 24 * 360 * 10
 END = f"2016-01-{1 + DAYS:02}T00:00:00Z"
@@ -160,7 +160,7 @@ def check_responses(servers: dict[str, Any]) -> None:
 def tsbs(plan: Plan) -> dict[str, Any]:
     version = build_setting("tsbs_generate_data", r"vcs\.revision=(\w{8})")
     targets = {SINGLE: site_target(plan, 1), OWN: site_target(plan, 3),
-               **{name: peer_target(plan, name) for name in installed(*TSBS_PEERS)}}
+               **{name: peer_target(plan, name) for name in TSBS_PEERS}}
     servers = {}
     with tempfile.TemporaryDirectory(prefix="millrace-tsbs.") as name:
         folder, count = pathlib.Path(name), hosts(plan.scale)

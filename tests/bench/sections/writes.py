@@ -17,11 +17,11 @@ from harness.programs import overridden
 from peers.usage import memory_mib, usage_of
 from queries.servers import Request, Server
 from report_lasting import WRITERS, duration_s
-from report_page import (DURING_FAULTS, FAULTS, LINES, MIXED_LOADS, QUIET, SHAPES, SPARSE, TRANSACTIONS, WITH_QUERIES,
-                         WRITES, past_first_seal)
 from report_text import OWN, SINGLE
+from report_writes import (DURING_FAULTS, FAULTS, LINES, MIXED_LOADS, QUIET, SHAPES, SPARSE, TRANSACTIONS, WITH_QUERIES,
+                           WRITES, past_first_seal)
 
-from .servers import Plan, installed, managed_site, new_server
+from .servers import Plan, managed_site, new_server
 
 Figures = dict[str, Any]
 
@@ -74,8 +74,12 @@ def rates(section: str, plan: Plan) -> Figures:
     peers, workloads = WRITES[section]
     seconds, warmup = past_first_seal(section, plan.seconds, plan.warmup)
     plan = plan._replace(seconds=seconds, warmup=warmup)
-    return {workload.title: {name: rate_of(plan, name, workload.flags) for name in (OWN, SINGLE, *installed(*peers))}
+    return {workload.title: {name: rate_of(plan, name, workload.flags) for name in (OWN, SINGLE, *peers)}
             for workload in workloads}
+
+
+def compared(plan: Plan) -> Figures:
+    return {protocol: rates(protocol, plan) for protocol in ("http", "mqtt")}
 
 
 def lasting_rate(plan: Plan, flags: str) -> Figures:
