@@ -4,7 +4,7 @@
  * The core has defects that lose data, fork a group or make it hang. No release fixes them, but all
  * can be kept from doing harm from outside, between the messages and raft_step(). Each guard is one
  * rule; its comment names the defect and how it was seen. tests/unit/replication/raft/test_guards.c
- * reproduces each one, and docs/internals/testing.md tells what the simulator finds without it.
+ * reproduces each one, and tests/sim/README.md tells what the simulator finds without it.
  *
  * Tests can switch guards off: group_options.guards_off has the bits of GUARD_TABLE.
  *
