@@ -59,6 +59,6 @@ def test_memory_is_level_for_a_million_requests(make_cluster, tmp_path):
 
 @pytest.mark.sweep
 def test_a_trial_of_the_benchmark_writes_its_section(tmp_path):
-    output_of(ROOT / "tests/bench/report.py", "latency", "--trial", BIN, tmp_path, timeout=10 * TIMEOUT)
+    output_of(ROOT / "tests/bench/report.py", "latency", "--trial", BIN, tmp_path)
     assert re.search(r"^\| A row over HTTP, to three nodes \| [\d,.]+ µs \|", (tmp_path / "benchmarks.md").read_text(),
                      re.MULTILINE)

@@ -3,11 +3,12 @@ import contextlib
 import http.client
 import pathlib
 import tempfile
+import urllib.request
 from collections.abc import Iterator
 from typing import NamedTuple
 
 from bench_ingest import Site
-from harness import must
+from harness import TIMEOUT, must
 from harness.managed import strict_context
 from queries.servers import SERVERS, Millrace, Server
 from report_text import OWN
@@ -31,6 +32,12 @@ def managed_site(programs: pathlib.Path, nodes: int = 3) -> Iterator[Site]:
         except Exception:
             print(*(node.tail() for node in site.cluster.nodes), sep="\n\n")
             raise
+
+
+def get_from(site: Site, port: int, path: str, token: str) -> bytes:
+    request = urllib.request.Request(f"https://127.0.0.1:{port}{path}", headers={"Authorization": f"Token {token}"})
+    with urllib.request.urlopen(request, timeout=TIMEOUT, context=strict_context(site.ca.read_text())) as body:
+        return bytes(body.read())
 
 
 class ManagedNode(Millrace):

@@ -17,12 +17,11 @@ from collections.abc import Callable, Iterator
 from typing import Any
 
 from harness import TIMEOUT, must, run, wait_until
-from harness.managed import strict_context
 from queries.servers import Digest, digest_of_influxql, digest_of_prometheus
 from report_text import OWN, PEERS, SINGLE
 from report_tsbs import BURN_IN, DATA, DAYS, LOAD, QUERIES, QUERY, TSBS_PEERS, WITHOUT_PROMQL, hosts
 
-from .servers import Plan, managed_site, new_server
+from .servers import Plan, get_from, managed_site, new_server
 
 VALUES_OF_A_HOST = DAYS * 24 * 360 * 10
 END = f"2016-01-{1 + DAYS:02}T00:00:00Z"
@@ -61,10 +60,7 @@ def site_target(plan: Plan, nodes: int) -> Iterator[Target]:
         ports = [node.http for node in sorted(site.cluster.nodes, key=lambda node: node is not leader)]
 
         def get(path: str) -> bytes:
-            request = urllib.request.Request(f"https://127.0.0.1:{ports[0]}{path}",
-                                             headers={"Authorization": f"Token {token}"})
-            with urllib.request.urlopen(request, timeout=TIMEOUT, context=strict_context(site.ca.read_text())) as body:
-                return bytes(body.read())
+            return get_from(site, ports[0], path, token)
 
         def settle() -> None:
             while True:

@@ -2,6 +2,7 @@
 import concurrent.futures
 import itertools
 import json
+import re
 import statistics
 import subprocess
 import tempfile
@@ -21,7 +22,7 @@ from report_text import OWN, SINGLE
 from report_writes import (DURING_FAULTS, FAULTS, LINES, MIXED_LOADS, QUIET, SHAPES, SPARSE, TRANSACTIONS, WITH_QUERIES,
                            WRITES, past_first_seal)
 
-from .servers import Plan, managed_site, new_server
+from .servers import Plan, get_from, managed_site, new_server
 
 Figures = dict[str, Any]
 
@@ -85,8 +86,9 @@ def compared(plan: Plan) -> Figures:
 def lasting_rate(plan: Plan, flags: str) -> Figures:
     with managed_site(plan.programs) as site:
         summary = load(plan, site.address, f"{flags} --verify", duration_s(plan.seconds))
-        return summary | {what: int(site.cluster.nodes[0].metric(f"millrace_segment_{what}_total"))
-                          for what in ("sealed", "compacted")}
+        metrics = get_from(site, site.cluster.nodes[0].http, "/metrics", site.token).decode()
+    counts = re.findall(r"^millrace_segment_(sealed|compacted)_total (\d+)$", metrics, re.MULTILINE)
+    return summary | {what: int(count) for what, count in counts}
 
 
 def lasting(plan: Plan) -> Figures:

@@ -1,10 +1,11 @@
 """New figures of one section replace its passages in the benchmark page and the README, and nothing else."""
 import importlib
+import re
 
 import pytest
 
 import check_figures
-from harness import ROOT
+from harness import BIN, ROOT, output_of
 
 SETUP = {"commit": "0123abcd", "release": "9.9.9", "date": "2030-01-01", "cores": "7 cores", "scale": 3,
          "processor": "Chip 3000, model 9", "seconds": 10, "warmup": 2, "memory": "3 GiB", "system": "Linux 8",
@@ -40,6 +41,14 @@ def test_the_headline_has_both_sustained_rates(passages, tmp_path):
     (tmp_path / check_figures.PAGE).write_text(page)
     (tmp_path / "README.md").write_text(readme)
     assert check_figures.check(tmp_path, tmp_path) == (2, [])
+
+
+@pytest.mark.extra
+def test_a_trial_measures_the_headline(tmp_path):
+    output_of(ROOT / "tests/bench/report.py", "lasting", "--trial", BIN, tmp_path)
+    page = (tmp_path / "benchmarks.md").read_text()
+    assert len(re.findall(r" ms \| [1-9][\d,]+ \| \d+ \| \d+ \|$", page, re.MULTILINE)) == 2
+    assert "a second for 0.1 minutes**" in (tmp_path / "README.md").read_text()
 
 
 def test_only_the_passage_on_transactions_changes(passages):
