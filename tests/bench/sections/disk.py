@@ -22,6 +22,7 @@ from .servers import Plan, new_server
 Values = dict[tuple[str, str, int], float]  # By file, field and second.
 
 COMPACTION_SECONDS = 140  # Millrace merges the segments of past days after at most two minutes without writes.
+MERGES_MAX = 10
 
 
 def rows(folder: pathlib.Path) -> Iterator[tuple[str, str, dict[str, str]]]:
@@ -57,6 +58,20 @@ def changed_values(server: Server, folder: pathlib.Path) -> int:
                for file, seconds, fields in rows(folder) for name, value in fields.items())
 
 
+def merge_fully(server: VictoriaMetrics) -> None:
+    """A forced merge skips the parts that are being merged already, so it is repeated until the size stays."""
+    server.data_files = "data/[bs]*/**/*.bin"  # The folders big and small. The index of series lies beside them.
+    for _ in range(MERGES_MAX):
+        before = server.disk_bytes()
+        server.send(Request("/internal/force_merge", b""))
+        server.settle()
+        time.sleep(5)  # It keeps new parts in memory for that long.
+        server.reconnect()
+        if server.disk_bytes() == before:
+            return
+    raise AssertionError(f"the size of VictoriaMetrics's files still changes after {MERGES_MAX} merges")
+
+
 def measure_server(server: Server, folder: pathlib.Path) -> dict[str, int]:
     with server:
         server.write(Load([], lambda: batched(line_protocol(folder))))
@@ -65,10 +80,7 @@ def measure_server(server: Server, folder: pathlib.Path) -> dict[str, int]:
             time.sleep(COMPACTION_SECONDS)
         server.settle()
         if isinstance(server, VictoriaMetrics):
-            server.send(Request("/internal/force_merge", b""))
-            server.data_files = "data/**/*.bin"
-            server.settle()
-        time.sleep(5)
+            merge_fully(server)
         return {"changed": changed_values(server, folder), "bytes": server.disk_bytes()}
 
 
