@@ -1,4 +1,5 @@
 """The ten-minute loads, their passage in the benchmark page, and the README's headline."""
+import re
 from typing import Any
 
 from report_text import Block, Passage, Table, caption, ms, number, rate, with_headline
@@ -37,17 +38,18 @@ class Lasting(Passage):
             f"""A transaction is a [message](../write/c-library.md#single-row-messages) of one row with one value, which
             is acknowledged on its own after an fsync on two of three nodes. The target is {self.target} a second. Each
             writer sends them to a new site for {self.minutes}, to 10,000 series and with 32,000 in flight. Every row
-            is then read back. The segments are those of one node.""",
+            is then read back, including those of the warm-up. The segments are those of one node.""",
             self.table(), caption(self.setup),
             f"""The load generator has the options `{WRITERS[GENERATOR]} --verify`, and sends binary rows over 64
             connections to the leader. With `--protocol library-messages`, one thread calls the C library instead."""]
 
     def headline(self) -> str:
         setup = self.setup
+        brand = re.sub(r"\((R|TM)\)| Processor", "", setup["processor"].split(",")[0])
         own, library = (number(self.figures[title]["acknowledged_rows_per_s"] / 1e6) for title in WRITERS)
         return f"""- **{own} million transactions a second for {self.minutes}**, all read back, or {library} million
             through the C library. Each is one row, fsynced on a quorum, with 32,000 in flight. Three nodes and their
-            clients share {setup['cores']} ({setup['processor'].split(',')[0]})."""
+            clients share {setup['cores']} ({brand})."""
 
     def readme(self, text: str) -> str:
         return with_headline(text, "transactions a second", self.headline())
