@@ -32,9 +32,25 @@ changed_c() {
     fi
 }
 
-# tidy FILE [OPTION...]: also reports what clang would warn of in a build.
+# batches FILE...: a line for the files of each folder and type, since each start of clang-tidy is slow. A header of
+# the product is left out if one of the sources includes it, because its findings are then reported with that source.
+batches() {
+    awk 'FILENAME ~ /\.c$/ && /^#include "/ && !/"tests\// {included[substr($2, 2, length($2) - 2)] = 1}
+        END {
+            for (i = 1; i < ARGC; i++) {
+                kind = ARGV[i]
+                sub(/[^\/]*\./, "", kind)
+                if (!(ARGV[i] in included)) batch[kind] = batch[kind] ARGV[i] " "
+            }
+            for (kind in batch) print length(batch[kind]), batch[kind]
+        }' "$@" </dev/null | sort -nr | cut -d ' ' -f 2- # In the order of their sizes, they divide evenly.
+}
+
+# tidy 'FILE...' [OPTION...]: also reports what clang would warn of in a build. The files have one folder and type.
 tidy() {
-    case $1 in
+    sources=$1
+    shift
+    case $sources in
     *.cc) flags=-std=c++17 ;;
     tests/cross/*) flags="-xc -std=gnu11 -isystem tests/cross" ;; # It has a criterion.h of its own.
     tests/*.h) flags="-xc -std=gnu11 -w" ;;
@@ -42,18 +58,17 @@ tidy() {
     *) flags="-std=gnu11 $warnings" ;;
     esac
     # shellcheck disable=SC2086  # Lists of words.
-    clang-tidy --quiet "$@" -- $flags -I. -Iclient -fno-caret-diagnostics -D_GNU_SOURCE \
+    clang-tidy --quiet $sources "$@" -- $flags -I. -Iclient -fno-caret-diagnostics -D_GNU_SOURCE \
         -DMILLRACE_VERSION_TEXT='"0"' -DSIMD_TABLE=simd_kernels_scalar \
         -DGOLDEN_DIR='"golden"' -DTESTS_DIR='"tests"' -isystem /usr/include/modbus $includes \
         -isystem /usr/share/include/llhttp # Where Debian 12 has that header.
 }
 
-# tidy_share 0|1 FILE...: every second file, without the analyzer. Two of these run side by side.
+# tidy_share 0|1: every second batch of its input, without the analyzer. Two of these run side by side.
 tidy_share() {
     turn=$1 result=0
-    shift
-    for file; do
-        [ "$turn" = 1 ] || tidy "$file" '--checks=clang-diagnostic-*,-clang-analyzer-*' || result=1
+    while read -r batch; do
+        [ "$turn" = 1 ] || tidy "$batch" '--checks=clang-diagnostic-*,-clang-analyzer-*' </dev/null || result=1
         turn=$((1 - turn))
     done
     return "$result"
@@ -80,8 +95,8 @@ clang-tidy | clang-tidy-all)
     status=0
     if [ $# = 0 ]; then
         if [ "$linter" = clang-tidy ]; then set -- $(changed_c); else set -- $(all_c); fi
-        tidy_share 0 "$@" &
-        tidy_share 1 "$@" || status=1
+        batches "$@" | tidy_share 0 &
+        batches "$@" | tidy_share 1 || status=1
         wait $! || status=1
     else
         for file; do
