@@ -184,7 +184,9 @@ def world(request, db, address, tmp_path, monkeypatch):
     return World(db, address, tmp_path / "lake", getattr(request, "param", "s3") == "s3")
 
 
-@pytest.mark.parametrize("world, fault", [("folder", "kill"), ("s3", "kill"), ("s3", "takeover"), ("folder", "signal")],
+@pytest.mark.parametrize("world, fault", [("folder", "kill"), ("s3", "takeover"),
+                                          pytest.param("s3", "kill", marks=pytest.mark.sweep),
+                                          pytest.param("folder", "signal", marks=pytest.mark.sweep)],
                          indirect=["world"])
 def test_fault_at_each_step(world, fault, tmp_path, monkeypatch):
     """The pass appends to a day, overwrites a row, compacts a day and applies a delete."""
@@ -208,7 +210,7 @@ def test_fault_at_each_step(world, fault, tmp_path, monkeypatch):
     assert [key for key in world.read() if key[0] == "d"] == [("d", "", T - 9)]
 
 
-@pytest.mark.parametrize("world", ["folder", "s3"], indirect=True)
+@pytest.mark.parametrize("world", ["folder", pytest.param("s3", marks=pytest.mark.sweep)], indirect=True)
 def test_random_history(world, monkeypatch):
     print(f"SEED={SEED}")
     rng, now = random.Random(f"{SEED} {world.is_s3}"), 0

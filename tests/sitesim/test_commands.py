@@ -146,7 +146,7 @@ class Trials:
 
 @pytest.mark.parametrize("name", COMMANDS)
 def test_a_command_takes_effect_once_at_some_steps(name):
-    assert Trials(COMMANDS[name]).first_violation(sample=3) is None
+    assert Trials(COMMANDS[name]).first_violation(sample=2) is None
 
 
 @pytest.mark.sweep

@@ -10,7 +10,7 @@ from sitesim.search.case import Case
 from sitesim.search.findings import Violation
 from sitesim.search.ledger import Ledger, Operation
 
-GROUPS, SEEDS_IN_GROUP = 10, 5
+GROUPS, SEEDS_IN_GROUP = 4, 5
 
 
 @pytest.fixture

@@ -204,12 +204,13 @@ def test_a_round_trip_of_four_seconds_leaves_time_for_tls_and_the_token(ends):
 
 
 @pytest.mark.long
-def test_nodes_at_both_ends_and_the_sending_gateway_are_killed(make_cluster):
+@pytest.mark.parametrize("turns", [3, pytest.param(6, marks=pytest.mark.extra)])
+def test_nodes_at_both_ends_and_the_sending_gateway_are_killed(make_cluster, turns):
     center = Center(make_cluster(shards=7), tls=True)
     site = Site(make_cluster(shards=4, settings="storage: {seal_bytes: 1MiB}\n"), center)
     with Link(center.ports(), delay=0.02) as link, site.gateway(1, to=link.address) as first, \
             site.gateway(2, to=link.address) as second:
-        for turn in range(6):
+        for turn in range(turns):
             victims = [end.cluster.nodes[turn % 3] for end in (site, center)]
             # A series has so few rows that the center compares them one by one, and not in ranges.
             start = NOW - DAY + turn * 250 * S

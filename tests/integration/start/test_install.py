@@ -121,6 +121,7 @@ def test_pkg_config_names_all_that_the_static_library_needs(prefix, tmp_path):
     assert "libmillrace" not in output_of("readelf", "--dynamic", tmp_path / "pump")
 
 
+@pytest.mark.extra
 def test_project_fetches_the_library_from_git_and_follows_its_tag(tmp_path):
     """Alone: a target of the same name as one of ours, and none of the daemon's libraries."""
     if not (ROOT / ".git").exists():
