@@ -212,13 +212,21 @@ static enum err number_tags(struct scan_batch *batch, const struct key_parts *pa
     return ERR_OK;
 }
 
+static bool may_forget_tags(const struct scan_batch *batch)
+{
+    return is_open_page(batch) || batch->decode->query->changes.on;
+}
+
 /* Number the tags of the next series as well. Each new tag starts a new batch, so it is better to
- * find several at once. */
+ * find several at once. If all tags stay, each call may add an eighth: with one at a time, the work
+ * would grow with the square of their number. */
 static enum err look_ahead(struct scan_batch *batch, uint32_t id)
 {
     const struct scan_match *match = batch->decode->match;
-    uint32_t low = 0, high = match->count;
+    uint32_t low = 0, high = match->count, enough = TAGS_AHEAD;
 
+    if (!may_forget_tags(batch))
+        enough = (uint32_t)max_u64(enough, batch->tags.count + batch->tags.count / 8);
     while (low < high) {
         uint32_t middle = low + (high - low) / 2;
 
@@ -227,8 +235,8 @@ static enum err look_ahead(struct scan_batch *batch, uint32_t id)
         else
             high = middle;
     }
-    for (uint32_t i = low;
-         i < match->count && i - low < SERIES_AHEAD && batch->tags.count < TAGS_AHEAD; i++) {
+    for (uint32_t i = low; i < match->count && i - low < SERIES_AHEAD && batch->tags.count < enough;
+         i++) {
         uint32_t numbers[TAG_COUNT_MAX];
         char room[CATALOG_KEY_ROOM];
         struct key_parts parts;
@@ -265,8 +273,7 @@ static enum err begin_series(struct scan_batch *batch, uint32_t id)
         err = number_tags(batch, &batch->parts, batch->tag_numbers, &news);
     if (err == ERR_OK && news)
         err = look_ahead(batch, id);
-    if (err == ERR_OK && batch->tags.count > TAGS_AHEAD + TAG_COUNT_MAX &&
-        (is_open_page(batch) || batch->decode->query->changes.on))
+    if (err == ERR_OK && batch->tags.count > TAGS_AHEAD + TAG_COUNT_MAX && may_forget_tags(batch))
         err = forget_other_tags(batch);
     batch->id = id;
     batch->has_tags = false;

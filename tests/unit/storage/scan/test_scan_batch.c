@@ -256,12 +256,9 @@ Test(scan_batch, keeps_a_field_and_a_tag_of_one_name_apart)
     columns_fini(&taken.all);
 }
 
-Test(scan_batch, says_when_there_are_more_columns_than_a_result_may_have)
+static void add_series_with_own_tags(uint32_t count)
 {
-    struct query query = {.database = "db", .table = "t", .from_ns = INT64_MIN, .to_ns = INT64_MAX};
-    struct taken taken = {0};
-
-    for (uint32_t i = 0; i < COLUMNS_MAX + 10; i++) {
+    for (uint32_t i = 0; i < count; i++) {
         char name[16];
 
         (void)snprintf(name, sizeof name, "tag%u", i);
@@ -269,6 +266,26 @@ Test(scan_batch, says_when_there_are_more_columns_than_a_result_may_have)
         add_int("v", i);
     }
     end_block();
+}
+
+Test(scan_batch, needs_no_batch_for_each_new_tag)
+{
+    enum { SERIES = COLUMNS_MAX - 2 };
+    struct taken taken;
+
+    add_series_with_own_tags(SERIES);
+    taken = scan(0);
+    cr_assert(taken.all.rows == SERIES && taken.all.count == COLUMNS_MAX);
+    cr_assert_lt(taken.batches, SERIES / 20);
+    columns_fini(&taken.all);
+}
+
+Test(scan_batch, says_when_there_are_more_columns_than_a_result_may_have)
+{
+    struct query query = {.database = "db", .table = "t", .from_ns = INT64_MIN, .to_ns = INT64_MAX};
+    struct taken taken = {0};
+
+    add_series_with_own_tags(COLUMNS_MAX + 10);
     cr_assert_eq(scan_rows(&shard.snapshot, &query, &ample, take, &taken), ERR_LIMIT);
     columns_fini(&taken.all);
 }
